@@ -226,6 +226,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   std::unique_ptr<ReplicaState> state;
   if (core->options.replicator) {  // before the appender reads the manifest's flags
     VARVE_TRY_ASSIGN(state, open_replica_state());
+    state->mark_syncs_of(manifest);
   }
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active),
                                         std::move(journal));
@@ -239,7 +240,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
     core->replicated = true;
     replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, keys.get(), *appender,
                                               *chores, std::move(state));
-    appender->mark_end();
+    if (!recovered.was_idle) appender->mark_end();
     VARVE_TRY(start_replica_positions());
   }
   appender->file_watch().start(*lock);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <mutex>
 #include <optional>
@@ -199,7 +200,18 @@ Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest
 class ManifestKeeper {
  public:
   ManifestKeeper(StorageBackend& storage, Manifest manifest)
-      : storage_(&storage), segments_(manifest.segments), facts_(std::move(manifest)) {}
+      : storage_(&storage),
+        segments_(manifest.segments),
+        facts_(std::move(manifest)),
+        stored_generation_(facts_.generation) {}
+
+  // Calls `mark`, now and later, with the generation of each unclean manifest that is durable and
+  // has no dropped segment left to delete. It runs under the lock and must not throw. Empty: stop.
+  void on_durable(std::function<void(std::uint64_t generation)> mark) noexcept {
+    const std::lock_guard lock(mutex_);
+    mark_.swap(mark);
+    mark_locked();
+  }
 
   Manifest snapshot() const {
     const std::lock_guard lock(mutex_);
@@ -233,6 +245,8 @@ class ManifestKeeper {
     if (auto stored = store_manifest(*storage_, next); !stored) return stored;
     segments_ = std::move(segments);
     facts_ = std::move(next);
+    stored_generation_ = facts_.generation;
+    mark_locked();
     renew_spare_locked();
     return {};
   }
@@ -256,10 +270,16 @@ class ManifestKeeper {
   void forget_dropped(const std::vector<DroppedSegment>& gone) {
     const std::lock_guard lock(mutex_);
     facts_.forget_dropped(gone);
+    mark_locked();
   }
 
  private:
   Manifest whole() const { return {facts_, segments_.all()}; }
+
+  // Recovery has made an unclean manifest durable. It does not sync a clean one.
+  void mark_locked() const noexcept {
+    if (mark_ && !facts_.clean && facts_.dropped.empty()) mark_(stored_generation_);
+  }
 
   void renew_spare_locked() noexcept {
     if (keeps_spare_ || facts_.next_position >= spare_from_bytes)
@@ -270,6 +290,8 @@ class ManifestKeeper {
   mutable std::mutex mutex_;
   SegmentTable segments_;
   ManifestFacts facts_;
+  std::uint64_t stored_generation_;  // a failed update raises only that of facts_
+  std::function<void(std::uint64_t)> mark_;
   bool keeps_spare_ = false;
 };
 

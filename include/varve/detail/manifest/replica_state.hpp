@@ -1,26 +1,8 @@
 // ReplicaState: the file in which a replicated log keeps what belongs to its replica alone: what
-// its replicator wants remembered, and up to where readers may see.
-//
-//        0  u64 high watermark, u64 cuts, u64 XXH3 of both: stored through a mapping, so that other
-//           processes see them at once
-//       64  u64 index of the last synced entry, u64 XXH3 of it with cuts as the seed
-//       96  u64 requested start offset, u64 XXH3 of it
-//      128  u64 XXH3 of what follows, u32 size, the replicator's notes
-//     4096  first copy
-//    20480  second copy
-//
-//   copy = u64 magic   u32 version   u32 size   u64 generation   u64 XXH3 of what precedes and of the state   the state
-//
-// Both copies are written, one after the other, first the one that may not be whole: a write that
-// was torn leaves one of them, and so does later damage to either. A vote that was given can
-// therefore not be forgotten by anything that damages one place.
-//
-// The kernel writes whole pages. Where a page is larger than 4096 bytes, a new file therefore has the
-// wide layout (version 2), with the copies at 65536 and 131072. The file's size tells the layout.
+// its replicator wants remembered, and up to where readers may see. See replica_format.hpp.
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -34,10 +16,10 @@
 
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/endian.hpp"
-#include "varve/detail/base/error_facts.hpp"
-#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/store/byte_source.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/replica_format.hpp"
+#include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/replicator.hpp"
@@ -45,12 +27,6 @@
 #include "varve/storage.hpp"
 
 namespace varve::inline v0::detail {
-
-struct ReplicaLayout {
-  std::uint32_t version = 0;
-  std::array<std::uint64_t, 2> copies{};  // file positions
-  std::uint64_t file_bytes = 0;
-};
 
 class ReplicaState {
  public:
@@ -65,6 +41,15 @@ class ReplicaState {
   // Whether it would open, by the same errors. Changes nothing; beside a writer, which may have
   // either copy half written, damage counts only if it is found again.
   static Result<void> check(StorageBackend& storage);
+
+  ReplicaState(const ReplicaState&) = delete;
+  ReplicaState& operator=(const ReplicaState&) = delete;
+  ~ReplicaState() {
+    if (manifest_) manifest_->on_durable({});
+  }
+
+  // From now on keeps the sync mark of that manifest. Call it at most once.
+  void mark_syncs_of(std::shared_ptr<ManifestKeeper> manifest);
 
   // The state as of the last save that returned, or of a later one that did not.
   Bytes state() const noexcept { return state_; }
@@ -102,15 +87,21 @@ class ReplicaState {
   static Result<std::optional<Shown>> read_shown(const StorageFile& file);
 
  private:
-  ReplicaState(std::unique_ptr<StorageFile> file, const ReplicaLayout& layout)
-      : file_(std::move(file)), layout_(layout) {}
+  ReplicaState(const StorageBackend& storage, std::unique_ptr<StorageFile> file,
+               const ReplicaLayout& layout)
+      : file_(std::move(file)), layout_(layout), marks_(storage) {}
+  static Result<Latest> read_durable(const StorageBackend& storage, StorageFile& file);
   Result<void> map();
   Result<void> write_copies();
   void show() noexcept;
   void show_synced_index() noexcept;
+  std::uint64_t mark_synced(std::uint64_t generation) noexcept;
+  void show_sync_mark() noexcept;
 
   std::unique_ptr<StorageFile> file_;
   ReplicaLayout layout_;
+  const SyncMarks marks_;
+  std::shared_ptr<ManifestKeeper> manifest_;
   std::unique_ptr<StorageMapping> mapping_;
   std::vector<std::byte> state_;
   std::uint64_t generation_ = 0;
@@ -118,102 +109,11 @@ class ReplicaState {
   mutable std::mutex shown_mutex_;
   Shown shown_{};
   std::uint64_t synced_index_ = 0;
+  std::uint64_t marked_generation_ = 0;  // 0: a write may await its sync
   std::atomic<std::uint64_t> requested_start_{0};
   // Held from a write to the end of its sync: only one of two concurrent syncs would see a failure.
   std::mutex sync_mutex_;
 };
-
-inline constexpr std::uint64_t replica_state_magic = 0x4C50455245565256;  // "VRVEREPL"
-inline constexpr std::uint64_t first_copy = 4096;
-inline constexpr std::uint64_t state_copy_bytes = 16384;
-inline constexpr ReplicaLayout narrow_layout{1, {first_copy, 20480}, 36864};
-inline constexpr ReplicaLayout wide_layout{2, {65536, 131072}, 196608};
-inline constexpr std::size_t head_bytes = 32;
-
-inline constexpr std::size_t shown_bytes = 24;
-inline constexpr std::size_t synced_index_at = 64;
-inline constexpr std::size_t requested_start_at = 96;
-inline constexpr std::size_t notes_at = 128;
-inline constexpr std::size_t notes_head_bytes = 12;
-
-inline Error damaged(const char* what) {
-  return {Errc::corrupt, std::string(replica_name) + ": " + what};
-}
-
-inline std::uint64_t check_of(Bytes copy) {
-  return checksum(copy.subspan(head_bytes), checksum(copy.first(head_bytes - 8)));
-}
-
-inline std::vector<std::byte> encode_copy(std::uint32_t version, std::uint64_t generation,
-                                          Bytes state) {
-  std::vector<std::byte> copy(head_bytes);
-  store_le(copy.data(), replica_state_magic);
-  store_le(copy.data() + 8, version);
-  store_le(copy.data() + 12, static_cast<std::uint32_t>(state.size()));
-  store_le(copy.data() + 16, generation);
-  for (const std::byte one : state) copy.push_back(one);
-  store_le(copy.data() + 24, check_of(copy));
-  return copy;
-}
-
-struct Copy {
-  std::uint64_t generation = 0;
-  Bytes state{};
-};
-
-// Nullopt: it is damaged, or was never finished.
-inline Result<std::optional<Copy>> parse(Bytes bytes, const ReplicaLayout& layout) {
-  const std::byte* at = bytes.data();
-  if (bytes.size() < head_bytes || load_le<std::uint64_t>(at) != replica_state_magic)
-    return std::optional<Copy>();
-  const auto size = load_le<std::uint32_t>(at + 12);
-  if (size > bytes.size() - head_bytes) return std::optional<Copy>();
-  bytes = bytes.first(head_bytes + size);
-  if (check_of(bytes) != load_le<std::uint64_t>(at + 24)) return std::optional<Copy>();
-  if (const auto version = load_le<std::uint32_t>(at + 8); version != layout.version)
-    return Error(Errc::unsupported_format, std::string(replica_name) + ": format version " +
-                                               std::to_string(version) + ", this varve reads " +
-                                               std::to_string(layout.version) +
-                                               " in a file of this size");
-  return std::optional<Copy>({load_le<std::uint64_t>(at + 16), bytes.subspan(head_bytes)});
-}
-
-inline Result<std::unique_ptr<StorageFile>> open_file(StorageBackend& storage, OpenMode mode) {
-  auto file = storage.open(replica_name, mode);
-  if (!file && is_missing(file.error()))
-    return advised(damaged("missing, so this replica's votes are unknown"),
-                   "; delete its directory and join the group again");
-  return file;
-}
-
-// The later one of the two copies, if both are whole.
-struct Latest {
-  std::uint64_t generation = 0;
-  std::size_t which = 0;
-  std::vector<std::byte> state{};
-  ReplicaLayout layout{};
-  bool in_both = false;
-};
-
-inline Result<Latest> read_latest(const StorageFile& file) {
-  VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
-  const ReplicaLayout& layout = size >= wide_layout.file_bytes ? wide_layout : narrow_layout;
-  if (size < layout.file_bytes) return damaged("the file is truncated");
-  MediumSource medium(file, std::string(replica_name), size);
-  VARVE_TRY_ASSIGN(const Bytes bytes, medium.at({0}, layout.file_bytes));
-  std::optional<Latest> latest;
-  for (std::size_t i = 0; i < layout.copies.size(); ++i) {
-    VARVE_TRY_ASSIGN(const auto copy,
-                     parse(bytes.subspan(layout.copies[i], state_copy_bytes), layout));
-    if (copy && latest)
-      latest->in_both =
-          copy->generation == latest->generation && std::ranges::equal(copy->state, latest->state);
-    if (!copy || (latest && copy->generation <= latest->generation)) continue;
-    latest = {copy->generation, i, {copy->state.begin(), copy->state.end()}, layout};
-  }
-  if (!latest) return damaged("checksum mismatch in both copies of the state");
-  return *std::move(latest);
-}
 
 inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend& storage,
                                                                   std::size_t page_bytes) {
@@ -223,28 +123,67 @@ inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend
   VARVE_TRY(file->allocate(layout.file_bytes));
   // A release that knows only version 1 finds this and reports the version, not damage.
   if (wide) VARVE_TRY(file->write_at({first_copy}, encode_copy(layout.version, 0, {})));
-  auto made = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file), layout));
+  auto made = std::unique_ptr<ReplicaState>(new ReplicaState(storage, std::move(file), layout));
   // One sync serves both copies, because no manifest refers to the file yet.
   const std::vector<std::byte> copy = encode_copy(layout.version, ++made->generation_, {});
   for (const std::uint64_t at : layout.copies) VARVE_TRY(made->file_->write_at({at}, copy));
   VARVE_TRY(made->file_->sync());
   VARVE_TRY(storage.sync_names());
   VARVE_TRY(made->map());
+  made->mark_synced(made->generation_);
   return made;
 }
 
 inline Result<std::unique_ptr<ReplicaState>> ReplicaState::open(StorageBackend& storage) {
   VARVE_TRY_ASSIGN(auto file, open_file(storage, OpenMode::write));
-  VARVE_TRY(file->sync());  // then what the medium holds is what counts
-  VARVE_TRY_ASSIGN(Latest latest, read_latest(*file));
-  auto opened = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file), latest.layout));
+  VARVE_TRY_ASSIGN(Latest latest, read_durable(storage, *file));
+  auto opened =
+      std::unique_ptr<ReplicaState>(new ReplicaState(storage, std::move(file), latest.layout));
   opened->state_ = std::move(latest.state);
   opened->generation_ = latest.generation;
   opened->whole_ = latest.which;
-  if (!latest.in_both) VARVE_TRY(opened->write_copies());  // repairs the other one
   VARVE_TRY(opened->map());
+  if (!latest.in_both) VARVE_TRY(opened->write_copies());  // repairs the other one
+  opened->mark_synced(opened->generation_);
   opened->show_truncation();  // whoever wrote it last may have died between one and telling of it
   return opened;
+}
+
+// What the medium holds counts, once nothing else is on its way there.
+inline Result<Latest> ReplicaState::read_durable(const StorageBackend& storage, StorageFile& file) {
+  std::byte head[notes_at]{};
+  VARVE_TRY(file.read_at({0}, head));
+  if (const auto mark = load_le<std::uint64_t>(head + SyncMarks::state_at); mark != 0) {
+    auto latest = read_latest(file);
+    if (!latest && latest.error() != Errc::corrupt) return latest;
+    if (latest && latest->in_both &&
+        mark == SyncMarks(storage).of_state(latest->generation, load_le<std::uint64_t>(head + 8),
+                                            load_le<std::uint64_t>(head + requested_start_at)))
+      return latest;
+  }
+  VARVE_TRY(file.sync());
+  return read_latest(file);
+}
+
+inline void ReplicaState::mark_syncs_of(std::shared_ptr<ManifestKeeper> manifest) {
+  const LogId log = manifest->look([](const ManifestFacts& now) { return now.log; });
+  manifest_ = std::move(manifest);
+  manifest_->on_durable([this, log](std::uint64_t generation) {
+    store_release(mapping_->data() + SyncMarks::manifest_at, marks_.of_manifest(log, generation));
+  });
+}
+
+// Returns the generation that was marked before. 0 removes the mark.
+inline std::uint64_t ReplicaState::mark_synced(std::uint64_t generation) noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  std::swap(marked_generation_, generation);
+  show_sync_mark();
+  return generation;
+}
+
+inline void ReplicaState::show_sync_mark() noexcept {
+  const std::uint64_t mark = marks_.of_state(marked_generation_, shown_.cuts, requested_start_);
+  store_release(mapping_->data() + SyncMarks::state_at, marked_generation_ != 0 ? mark : 0);
 }
 
 inline Result<void> ReplicaState::check(StorageBackend& storage) {
@@ -282,14 +221,17 @@ inline Result<void> ReplicaState::save(Bytes state) {
 }
 
 inline Result<void> ReplicaState::write_copies() {
-  const std::vector<std::byte> copy = encode_copy(layout_.version, ++generation_, state_);
+  const std::uint64_t generation = ++generation_;
+  const std::vector<std::byte> copy = encode_copy(layout_.version, generation, state_);
   const std::lock_guard lock(sync_mutex_);
+  mark_synced(0);
   // The last one that is whole goes last: another may have been left half written for want of room.
   for (const std::size_t next : {1 - whole_, whole_}) {
     VARVE_TRY(file_->write_at({layout_.copies[next]}, copy));
     VARVE_TRY(file_->sync());
     whole_ = next;
   }
+  mark_synced(generation);
   return {};
 }
 
@@ -310,6 +252,7 @@ inline void ReplicaState::show_truncation() noexcept {
   ++shown_.cuts;
   show();
   show_synced_index();
+  show_sync_mark();
 }
 
 inline std::uint64_t ReplicaState::synced_index() const noexcept {
@@ -327,12 +270,15 @@ inline void ReplicaState::raise_synced_index(std::uint64_t index) noexcept {
 // It also syncs if the value is low already, because an earlier attempt may have failed.
 inline Result<void> ReplicaState::lower_synced_index(std::uint64_t index) {
   const std::lock_guard syncing(sync_mutex_);
+  const std::uint64_t marked = mark_synced(0);
   {
     const std::lock_guard lock(shown_mutex_);
     synced_index_ = std::min(synced_index_, index);
     show_synced_index();
   }
-  return file_->sync();
+  VARVE_TRY(file_->sync());
+  mark_synced(marked);
+  return {};
 }
 
 inline void ReplicaState::show_synced_index() noexcept {
@@ -349,9 +295,11 @@ inline Result<void> ReplicaState::set_requested_start(std::uint64_t offset) {
   store_le(words, offset);
   store_le(words + 8, checksum(Bytes(words).first(8)));
   const std::lock_guard lock(sync_mutex_);
+  const std::uint64_t marked = mark_synced(0);
   VARVE_TRY(file_->write_at({requested_start_at}, words));
   VARVE_TRY(file_->sync());
   requested_start_ = offset;
+  mark_synced(marked);
   return {};
 }
 

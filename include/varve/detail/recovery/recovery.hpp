@@ -16,6 +16,7 @@
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/survey.hpp"
@@ -37,6 +38,7 @@ struct Recovered {
   std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
   // Reading: those before it that the manifest does not know as sealed.
   std::vector<TailSegment> sealed_tail{};
+  bool was_idle = false;  // writing: `active` ends in a header that proves it durable
 };
 
 // Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
@@ -132,7 +134,8 @@ inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure
   structure.manifest.take_as_cut();
   VARVE_TRY(check_manifest(storage, structure.exists ? &structure.manifest : nullptr, inventory));
   if (!structure.exists) return no_log(storage, inventory, "there is no log here");
-  VARVE_TRY_ASSIGN(Survey found, survey(storage, structure.manifest, inventory, options, false));
+  VARVE_TRY_ASSIGN(Survey found,
+                   survey(storage, structure.manifest, inventory, options, SurveyFor::reading));
 
   Recovered recovered;
   recovered.report = report_of(found);
@@ -290,33 +293,23 @@ inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manife
     if (!manifest.lists(base_offset)) (void)storage.remove(index_name({base_offset}));
 }
 
-// Whether the segment already ends as a truncation would leave it: with an empty frame header and
-// zeros. After a failed sync the page cache may hold frames that the scan of the disk did not see.
-inline Result<bool> needs_no_truncation(const TailSegment& segment) {
-  if (segment.scan.torn()) return false;
-  const SegmentFile& file = *segment.file;
-  const Position end = segment.scan.end.position;
-  MediumSource medium(*file.file, file.name, segment.file_size, block_bytes);
-  VARVE_TRY_ASSIGN(const Frame next, FrameReader(medium, file.header.salt).read(end));
-  if (next.state != FrameState::open || next.count != 0) return false;
-  std::vector<std::byte> cached(64u << 10);
-  for (Position at = end + frame_header_bytes;; at = at + cached.size()) {
-    VARVE_TRY_ASSIGN(const std::size_t size, file.file->read_at(at, cached));
-    if (!all_zero(Bytes(cached).first(size))) return false;
-    if (size < cached.size()) return true;
-  }
-}
-
-// Stores the manifest of a recovered replica and goes on in its last segment: segments are named by
-// their first offset, so after one without records the next would get the same name.
+// A recovered replica goes on in its last segment: segments are named by their first offset, so
+// after one without records the next would get the same name.
 inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered, TailSegment last,
-                                  const std::vector<TailSegment>& tail) {
+                                  const Survey& found) {
   Manifest& manifest = recovered.manifest;
   manifest.segments.back().sealed = last.meta.sealed = false;
   manifest.clean = false;
-  VARVE_TRY_ASSIGN(const bool intact, needs_no_truncation(last));
-  manifest.truncating = !intact || last.meta.id != tail.back().meta.id;
-  VARVE_TRY(store_recovered(storage, manifest, tail));
+  recovered.was_idle = found.was_idle;
+  if (!found.was_idle) {
+    VARVE_TRY_ASSIGN(const bool intact, needs_no_truncation(*last.file, last.file_size, last.scan));
+    manifest.truncating = !intact || last.meta.id != found.tail.back().meta.id;
+  }
+  // The stored manifest still describes an idle replica, unless it has a lease to give up.
+  if (found.was_idle && found.manifest.journal.lease == 0)
+    manifest.generation = found.manifest.generation;
+  else
+    VARVE_TRY(store_recovered(storage, manifest, found.tail));
   recovered.active = std::move(last);
   if (manifest.truncating) return finish_truncation(storage, manifest);
   (void)storage.remove(index_name({manifest.segments.back().base_offset}));  // of another end
@@ -366,10 +359,10 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
   recovered.manifest = settle(found, sealed, now_ms(options.environment.get(), Precision::exact));
   recovered.end.append_time_ms = recovered.manifest.append_time_ms;
   // Files may have been named, but their names not synced, before the crash.
-  VARVE_TRY(storage.sync_names());
+  if (!found.was_idle) VARVE_TRY(storage.sync_names());
   const bool goes_on = options.replicator && !sealed.empty() && !sealed.back()->scan.ended;
   if (goes_on) {
-    VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found.tail));
+    VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found));
     sealed.pop_back();
   } else {
     VARVE_TRY(store_recovered(storage, recovered.manifest, found.tail));
@@ -398,6 +391,13 @@ inline Result<void> remove_left(StorageBackend& storage, Manifest& manifest) {
   return {};
 }
 
+// A manifest lists deleted segments until it is next stored. Its sync mark proves them gone.
+inline void forget_deleted(Manifest& manifest, const Inventory& inventory) {
+  std::erase_if(manifest.dropped, [&](const DroppedSegment& one) {
+    return inventory.find(one.base_offset) == nullptr || manifest.lists(one.base_offset);
+  });
+}
+
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options) {
   VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
   VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
@@ -411,7 +411,11 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
     VARVE_TRY(finish_truncation(storage, *manifest));
     VARVE_TRY_ASSIGN(inventory, take_inventory(storage));
   }
-  VARVE_TRY_ASSIGN(Survey found, survey(storage, *manifest, std::move(inventory), options, true));
+  const bool is_marked = has_sync_mark(storage, *manifest);
+  if (is_marked) forget_deleted(*manifest, inventory);
+  const SurveyFor purpose = is_marked ? SurveyFor::marked_replica : SurveyFor::writing;
+  VARVE_TRY_ASSIGN(Survey found,
+                   survey(storage, *manifest, std::move(inventory), options, purpose));
   if (!found.lost.empty() && !found.bridged) return refusal(found);
   if (!found.torn.empty() && options.recovery == Recovery::fail_on_any_damage) {
     return Error(Errc::corrupt, describe(found.torn.front()) +

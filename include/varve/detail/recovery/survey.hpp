@@ -46,14 +46,21 @@ struct Survey {
   std::vector<Damage> torn{};
   std::vector<Damage> lost{};  // damage below the durable end; empty: nothing is lost
   bool bridged = false;        // other replicas have what is lost, and `end` is after it
+  // The tail is one listed segment that was durable up to its intact end, so it was not synced.
+  bool was_idle = false;
   std::optional<Damage> checkpoint_damage{};
 };
 
-// Reads the manifest and, unless it says that the log was closed properly, scans the tail.
-// `writing`: reads from the medium itself, after flushing what the system still holds. Errors:
+enum class SurveyFor : std::uint8_t {
+  reading,
+  writing,         // reads from the medium itself, after flushing what the system still holds
+  marked_replica,  // the same for a manifest with a sync mark: an idle tail needs no flush
+};
+
+// Reads the manifest and, unless it says that the log was closed properly, scans the tail. Errors:
 // Errc::corrupt for what not even reading can get around (no manifest, a missing segment, ...).
 Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-                      const Options& options, bool writing);
+                      const Options& options, SurveyFor purpose);
 
 RecoveryReport report_of(const Survey& found);
 
@@ -63,8 +70,8 @@ std::uint64_t durable_offset_of(const Survey& found);
 class Surveyor {
  public:
   Surveyor(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-           const Options& options, bool writing)
-      : storage_(storage), options_(options), writing_(writing) {
+           const Options& options, SurveyFor purpose)
+      : storage_(storage), options_(options), purpose_(purpose) {
     found_.manifest = manifest;
     found_.inventory = std::move(inventory);
   }
@@ -185,7 +192,6 @@ class Surveyor {
         SegmentFile::open(storage_, segment_name({segment.meta.base_offset}),
                           writing_ ? OpenMode::write : OpenMode::read, found_.manifest.log, id));
     VARVE_TRY_ASSIGN(segment.file_size, segment.file->file->size());
-    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
     return {};
   }
 
@@ -201,6 +207,7 @@ class Surveyor {
 
   // The index that closing wrote, or one made by walking the frames.
   Result<void> load_index(TailSegment& segment) {
+    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
     const auto stored =
         SealedIndex::load(storage_, index_name({segment.meta.base_offset}),
                           {found_.manifest.log, segment.meta.id, segment.meta.end_position});
@@ -252,13 +259,35 @@ class Surveyor {
   }
 
   Result<void> scan_tail(const TailStart& start) {
-    // Before any of it is read: what the system holds but the medium does not must get there, or
-    // fail.
-    if (writing_)
-      for (const TailSegment& segment : found_.tail) VARVE_TRY(segment.file->file->sync());
+    VARVE_TRY_ASSIGN(found_.was_idle, scan_if_idle(start));
+    if (!found_.was_idle) {
+      // Before any of it is read: what the system holds but the medium does not must get there, or
+      // fail.
+      if (writing_)
+        for (const TailSegment& segment : found_.tail) VARVE_TRY(segment.file->file->sync());
+      VARVE_TRY(scan_segments(start));
+    }
     std::vector<const ScannedSegment*> scanned;
+    for (const TailSegment& segment : found_.tail) scanned.push_back(&segment);
+    apply(classify_tail(start, scanned));
+    return {};
+  }
+
+  // False: the tail must be synced, and then scanned.
+  Result<bool> scan_if_idle(const TailStart& start) {
+    if (purpose_ != SurveyFor::marked_replica || found_.tail.size() != 1) return false;
+    const TailSegment& last = found_.tail.back();
+    const auto end = last.listed ? find_durable_end(*last.file, last.file_size) : std::nullopt;
+    if (!end) return false;
+    VARVE_TRY(scan_segments(start));
+    if (last.scan.end.position != *end || last.scan.ended) return false;
+    return needs_no_truncation(*last.file, last.file_size, last.scan);
+  }
+
+  Result<void> scan_segments(const TailStart& start) {
     std::uint64_t sequence = start.end.next_sequence;
     for (TailSegment& segment : found_.tail) {
+      segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
       ScanOptions options;
       options.index = segment.index.get();
       options.live = !writing_;
@@ -267,9 +296,7 @@ class Surveyor {
       VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
       segment.meta.base_sequence = segment.scan.first_sequence;
       sequence = segment.scan.far_end.next_sequence;
-      scanned.push_back(&segment);
     }
-    apply(classify_tail(start, scanned));
     return {};
   }
 
@@ -340,15 +367,16 @@ class Surveyor {
 
   StorageBackend& storage_;
   const Options& options_;
-  bool writing_;
+  SurveyFor purpose_;
+  bool writing_ = purpose_ != SurveyFor::reading;
   Survey found_{};
   LogEnd end_{};
   std::vector<std::uint64_t> missing_{};  // ids of listed segments without a usable file
 };
 
 inline Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-                             const Options& options, bool writing) {
-  return Surveyor(storage, manifest, std::move(inventory), options, writing).run();
+                             const Options& options, SurveyFor purpose) {
+  return Surveyor(storage, manifest, std::move(inventory), options, purpose).run();
 }
 
 inline RecoveryReport report_of(const Survey& found) {

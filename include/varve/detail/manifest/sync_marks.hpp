@@ -1,0 +1,58 @@
+// Sync marks: two words in the first page of REPLICA that say which syncs have succeeded, so that
+// opening after a kill need not repeat them. A mark is stored after its sync and is never synced
+// itself. It is a hash of what was synced, so a lost or outdated mark only costs that sync.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/base/endian.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/record.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+class SyncMarks {
+ public:
+  static constexpr std::size_t state_at = 32;
+  static constexpr std::size_t manifest_at = 40;
+
+  // Marks hold only where they were made, because a copy of the files may not be synced.
+  explicit SyncMarks(const StorageBackend& storage) : seed_(checksum(bytes(storage.describe()))) {}
+
+  // REPLICA has no write that awaits a sync. Releases without marks change `cuts` when they open it.
+  std::uint64_t of_state(std::uint64_t generation, std::uint64_t cuts,
+                         std::uint64_t requested_start) const noexcept {
+    return hash({generation, cuts, requested_start});
+  }
+
+  // The manifest is durable with its name, and so is the deletion of the segments that it drops.
+  std::uint64_t of_manifest(const LogId& log, std::uint64_t generation) const noexcept {
+    return hash({log.low, log.high, generation});
+  }
+
+ private:
+  std::uint64_t hash(const std::array<std::uint64_t, 3>& values) const noexcept {
+    std::array<std::byte, sizeof values> encoded{};
+    for (std::size_t i = 0; i < values.size(); ++i) store_le(encoded.data() + 8 * i, values[i]);
+    return checksum(encoded, seed_);
+  }
+
+  std::uint64_t seed_;
+};
+
+// Whether that manifest of a replica that was not closed has its mark. False after any error.
+inline bool has_sync_mark(StorageBackend& storage, const ManifestFacts& manifest) {
+  if (!manifest.replicated || manifest.clean || manifest.truncating) return false;
+  const auto file = storage.open(replica_name, OpenMode::read);
+  std::array<std::byte, 8> mark{};
+  return file && (*file)->read_at({SyncMarks::manifest_at}, mark).value_or(0) == mark.size() &&
+         load_le<std::uint64_t>(mark.data()) ==
+             SyncMarks(storage).of_manifest(manifest.log, manifest.generation);
+}
+
+}  // namespace varve::inline v0::detail
