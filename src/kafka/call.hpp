@@ -15,6 +15,7 @@
 #include "kafka/frame_reader.hpp"
 #include "kafka/trace.hpp"
 #include "kafka/wire/common.hpp"
+#include "net/loan.hpp"
 
 namespace varve::inline v0::kafka {
 
@@ -36,8 +37,8 @@ class Call : public std::enable_shared_from_this<Call> {
     bool respond = true;
     std::optional<std::string> disconnect{};  // after the response; a reason is logged
     std::chrono::milliseconds pause{0};       // before the connection's next request
-    std::function<bool()> loan{};   // if the response refers to mapped files: see net::Stream::Loan
-    std::size_t scanned_bytes = 0;  // by a search; rates count them like fetched bytes
+    std::shared_ptr<net::Loan> loan{};        // if the response refers to mapped files
+    std::size_t scanned_bytes = 0;            // by a search; rates count them like fetched bytes
   };
 
   explicit Call(Setup setup);

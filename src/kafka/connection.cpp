@@ -240,11 +240,9 @@ void Connection::send(const InFlight& request) {
     return drop("response memory is used up");
   if (stream_->queued_bytes() <= connection_allowance_bytes) sending_since_ = now;
   std::vector<Bytes> pieces = outgoing->frame.pieces();
-  net::Stream::Loan loan;
-  if (call.outcome.loan) {  // the frame ends with the loan, and the lease then counts the copy
-    loan = [frame = std::make_shared<wire::Frame>(std::move(outgoing->frame)),
-            is_intact = std::move(call.outcome.loan)] { return is_intact(); };
-  }
+  std::shared_ptr<net::Loan> loan = std::move(call.outcome.loan);
+  // The frame ends with the loan, and the lease then counts the copy.
+  if (loan) loan->parts = std::make_shared<wire::Frame>(std::move(outgoing->frame));
   if (!stream_->write(std::move(pieces), outgoing, std::move(loan)))
     drop("too many responses are unsent");
 }

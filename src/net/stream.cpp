@@ -14,6 +14,7 @@
 #include <memory>
 #include <utility>
 
+#include "net/residency.hpp"
 #include "net/socket.hpp"
 #include "net/tls_context.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -23,6 +24,9 @@ namespace varve::inline v0::net {
 namespace {
 
 constexpr std::size_t parts_per_write = 64;  // Asio's limit for one system call
+constexpr std::size_t lent_write_bytes = std::size_t{512} << 10;  // their pages are checked first
+// Without a network's delay to cover, a larger send buffer only pushes the data out of the CPU's cache.
+constexpr int loopback_send_bytes = 100 << 10;
 constexpr std::size_t tls_write_bytes = std::size_t{64} << 10;
 constexpr std::size_t tls_buffer_kept_bytes = std::size_t{16} << 10;
 constexpr std::chrono::milliseconds linger_max{2000};
@@ -249,7 +253,10 @@ void Stream::wait_until(Clock::time_point at) {
 void Stream::check_deadlines() {
   timer_at_ = Clock::time_point::max();
   const auto now = Clock::now();
-  if (loan_deadline_.at <= now) end_loans();
+  if (loan_deadline_.at <= now) {
+    loan_deadline_ = {};
+    for (Message& message : queue_) recall(message);
+  }
   const Deadline first =
       std::min({login_deadline_, write_deadline_, caller_deadline_, loan_deadline_},
                [](const Deadline& a, const Deadline& b) { return a.at < b.at; });
@@ -283,7 +290,8 @@ void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size
 
 // ---- writing -----------------------------------------------------------------------------------
 
-bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner, Loan loan) {
+bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner,
+                   std::shared_ptr<const Loan> loan) {
   if (!open_ || closing_ || queued_bytes_ > options_.queued_bytes_max) return false;
   std::erase_if(parts, [](Bytes part) { return part.empty(); });
   if (parts.empty()) return true;
@@ -292,9 +300,13 @@ bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner, 
       queue_.emplace_back(Message{std::move(parts), std::move(owner), std::move(loan)});
   for (const Bytes part : queued.parts) queued_bytes_ += part.size();
   if (!queued.loan) return true;
-  if (loans_++ == 0) arm(loan_deadline_, options_.loan_timeout, {});
-  if (tls_) end_loans();
-  return open_;
+  ++loans_;
+  if (remote_.address().is_loopback()) {
+    asio::error_code ignored;
+    socket_.set_option(asio::socket_base::send_buffer_size(loopback_send_bytes), ignored);
+  }
+  if (loan_deadline_.at == Clock::time_point::max()) arm(loan_deadline_, options_.loan_timeout, {});
+  return true;
 }
 
 bool Stream::write(std::string message) {
@@ -312,11 +324,40 @@ void Stream::write_soon() {
   writing_ = true;
 }
 
-// No pending operation may refer to the buffers, because end_loans() replaces them.
-void Stream::write_borrowed(const std::vector<asio::const_buffer>& buffers, const auto& completed) {
+// A lent message is written by itself.
+std::vector<asio::const_buffer> Stream::gather(std::size_t bytes_max) const {
+  std::vector<asio::const_buffer> buffers;
+  std::size_t part = next_part_;
+  for (const Message& message : queue_) {
+    if (message.loan && !buffers.empty()) break;
+    for (; part < message.parts.size(); ++part) {
+      if (buffers.size() == parts_per_write || bytes_max == 0) return buffers;
+      const Bytes bytes = message.parts[part];
+      bytes_max -= buffers.emplace_back(bytes.data(), std::min(bytes.size(), bytes_max)).size();
+    }
+    if (message.loan) break;
+    part = 0;
+  }
+  return buffers;
+}
+
+// No pending operation may refer to the buffers, because end_loan() replaces them.
+void Stream::write_lent(const auto& completed) {
+  Message& message = queue_.front();
+  std::vector<asio::const_buffer> buffers = gather(lent_write_bytes);
+  if (tls_ || !message.loan->is_current() || !is_resident(buffers)) recall(message);
+  awaits_copy_ = message.recalled;
+  if (awaits_copy_) return;
+  // A page that fails reads as zeros. So the last byte is sent alone, after one more check, and the
+  // peer never gets a whole message that is wrong.
+  const bool reaches_end = next_part_ + buffers.size() == message.parts.size() &&
+                           buffers.back().size() == message.parts.back().size();
+  const bool is_last_byte = reaches_end && asio::buffer_size(buffers) == 1;
+  if (reaches_end && !is_last_byte)
+    buffers.back() = asio::buffer(buffers.back(), buffers.back().size() - 1);
   asio::error_code error;
   if (!socket_.non_blocking()) socket_.non_blocking(true, error);
-  const std::size_t size = error ? 0 : socket_.write_some(buffers, error);
+  const std::size_t size = error ? 0 : socket_.send(buffers, is_last_byte ? 0 : MSG_MORE, error);
   if (error == asio::error::fault) return close(std::string(loan_damaged));
   if (error != asio::error::would_block)
     return asio::post(socket_.get_executor(), [completed, error, size] { completed(error, size); });
@@ -324,28 +365,46 @@ void Stream::write_borrowed(const std::vector<asio::const_buffer>& buffers, cons
                      [completed](const asio::error_code& waited) { completed(waited, 0); });
 }
 
-void Stream::end_loans() {
-  loan_deadline_ = {};
-  for (Message& message : queue_) {
-    if (!message.loan) continue;
-    std::size_t size = 0;
-    for (const Bytes part : message.parts) size += part.size();
-    message.copy.reserve(size);
-    for (Bytes& part : message.parts) {
-      message.copy.insert(message.copy.end(), part.begin(), part.end());
-      part = Bytes(message.copy).last(part.size());
-    }
-    --loans_;
-    if (!std::exchange(message.loan, nullptr)()) return close(std::string(loan_damaged));
+void Stream::recall(Message& message) {
+  if (!message.loan || std::exchange(message.recalled, true)) return;
+  const auto copy = std::make_shared<std::optional<std::vector<std::byte>>>();
+  message.loan->offload(
+      [copy, loan = message.loan, parts = message.parts] {
+        std::size_t size = 0;
+        for (const Bytes part : parts) size += part.size();
+        std::vector<std::byte> joined;
+        joined.reserve(size);
+        for (const Bytes part : parts) joined.insert(joined.end(), part.begin(), part.end());
+        if (loan->verify()) *copy = std::move(joined);
+      },
+      [weak = weak_from_this(), copy, loan = message.loan] {
+        if (const auto self = weak.lock())
+          self->close_if_throws([&] { self->end_loan(loan.get(), std::move(*copy)); });
+      });
+}
+
+// `copy` has what was unsent at the recall. A write may have completed since.
+void Stream::end_loan(const Loan* loan, std::optional<std::vector<std::byte>> copy) {
+  const auto message =
+      std::ranges::find_if(queue_, [loan](const Message& one) { return one.loan.get() == loan; });
+  if (message == queue_.end()) return;
+  if (!copy) return close(std::string(loan_damaged));
+  message->copy = *std::move(copy);
+  Bytes rest = message->copy;
+  for (auto part = message->parts.rbegin(); part != message->parts.rend(); ++part) {
+    *part = rest.last(part->size());
+    rest = rest.first(rest.size() - part->size());
   }
+  message->loan = nullptr;
+  count_returned_loan();
+  if (std::exchange(awaits_copy_, false)) start_write();
+}
+
+void Stream::count_returned_loan() noexcept {
+  if (--loans_ == 0) loan_deadline_ = {};
 }
 
 void Stream::start_write() {
-  // A page that fails reads as zeros. So the last byte of a lent message waits for the check, and
-  // the peer never gets a whole message that is wrong.
-  if (open_ && loans_ > 0 && queue_.front().loan && next_part_ + 1 == queue_.front().parts.size() &&
-      queue_.front().parts.back().size() == 1)
-    end_loans();
   writing_ = open_ && !queue_.empty();
   if (!writing_) {
     write_deadline_ = {};
@@ -353,22 +412,13 @@ void Stream::start_write() {
     return;
   }
   arm(write_deadline_, options_.write_timeout, write_expired);
-  std::vector<asio::const_buffer> buffers;
-  std::size_t part = next_part_;
-  for (auto message = queue_.begin(); message != queue_.end() && buffers.size() < parts_per_write;
-       ++message, part = 0) {
-    for (; part < message->parts.size() && buffers.size() < parts_per_write; ++part)
-      buffers.emplace_back(message->parts[part].data(), message->parts[part].size());
-    if (!message->loan || part < message->parts.size()) continue;
-    buffers.back() = asio::buffer(buffers.back(), buffers.back().size() - 1);
-    break;
-  }
   auto completed = [self = shared_from_this()](const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] { self->finish_write(error, size); });
   };
-  if (!tls_ && loans_ > 0) return write_borrowed(buffers, completed);
+  if (queue_.front().loan) return write_lent(completed);
+  const std::vector<asio::const_buffer> buffers = gather(tls_ ? tls_write_bytes : queued_bytes_);
   if (!tls_) return socket_.async_write_some(buffers, std::move(completed));
-  tls_->joined.resize(std::min(asio::buffer_size(buffers), tls_write_bytes));
+  tls_->joined.resize(asio::buffer_size(buffers));
   asio::buffer_copy(asio::buffer(tls_->joined), buffers);
   asio::async_write(tls_->stream, asio::buffer(tls_->joined), std::move(completed));
 }
@@ -404,6 +454,7 @@ void Stream::dequeue(std::size_t size) {
     const Message done = std::move(queue_.front());
     queue_.pop_front();
     next_part_ = 0;
+    if (done.loan) count_returned_loan();
   }
 }
 

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "net/loan.hpp"
 #include "varve/tls.hpp"
 #include "varve/types.hpp"
 
@@ -56,8 +57,6 @@ class Stream : public std::enable_shared_from_this<Stream> {
   enum class Side : std::uint8_t { client, server };
   enum class AtEnd : std::uint8_t { close, report };
   using Closed = std::function<void(const std::string& why)>;
-  // Keeps parts of a mapped file alive. Calling it checks that they still have the right content.
-  using Loan = std::function<bool()>;
 
   // `tls` is null for plain text. The Stream takes a reference of its own.
   Stream(asio::ip::tcp::socket socket, ssl_ctx_st* tls, const StreamOptions& options = {});
@@ -91,10 +90,11 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // of the event loop are sent together. Returns false, and queues nothing, if the Stream is closed
   // or the queue is full.
   //
-  // With a `loan`, that keeps the parts alive instead. A slow peer must not pin a file, or make this
-  // thread read evicted pages. So after `loan_timeout` the unsent bytes are copied and checked, and
-  // the loan is released. With TLS that happens at once.
-  bool write(std::vector<Bytes> parts, std::shared_ptr<const void> owner, Loan loan = {});
+  // With a `loan`, that keeps the parts alive instead. This thread reads them only while they are
+  // in memory and current. Otherwise, and after `loan_timeout` so that a slow peer pins no file, the
+  // loan is recalled: its own thread copies and verifies the unsent bytes. With TLS it always is.
+  bool write(std::vector<Bytes> parts, std::shared_ptr<const void> owner,
+             std::shared_ptr<const Loan> loan = {});
   bool write(std::string message);
   std::size_t queued_bytes() const noexcept { return queued_bytes_; }
   // Called whenever queued_bytes() has decreased: the place to resume reading.
@@ -133,7 +133,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   struct Message {
     std::vector<Bytes> parts{};
     std::shared_ptr<const void> owner{};
-    Loan loan{};
+    std::shared_ptr<const Loan> loan{};
+    bool recalled = false;          // nothing more of it is sent until the copy arrives
     std::vector<std::byte> copy{};  // replaces the loan
   };
   struct Deadline {
@@ -146,8 +147,11 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void check_deadlines();
   void write_soon();
   void start_write();
-  void write_borrowed(const std::vector<asio::const_buffer>& buffers, const auto& completed);
-  void end_loans();
+  std::vector<asio::const_buffer> gather(std::size_t bytes_max) const;
+  void write_lent(const auto& completed);
+  void recall(Message& message);
+  void end_loan(const Loan* loan, std::optional<std::vector<std::byte>> copy);
+  void count_returned_loan() noexcept;
   void close_after_error(const asio::error_code& error);
   void finish_write(const asio::error_code& error, std::size_t size);
   void dequeue(std::size_t size);
@@ -180,8 +184,9 @@ class Stream : public std::enable_shared_from_this<Stream> {
   std::deque<Message> queue_;
   std::size_t next_part_ = 0;  // of the first message; sent bytes are removed from its parts
   std::size_t queued_bytes_ = 0;
-  std::size_t loans_ = 0;  // queued messages that have one
-  bool writing_ = false;   // a write is posted or in progress
+  std::size_t loans_ = 0;     // queued messages that have one
+  bool writing_ = false;      // a write is posted or in progress
+  bool awaits_copy_ = false;  // writing continues when the first message has it
 };
 
 }  // namespace varve::inline v0::net

@@ -31,12 +31,14 @@ struct MappedRig {
     return std::string(text(batch));
   }
 
-  std::size_t count_borrowed(std::int32_t bytes_min) const {
+  std::size_t count_borrowed(std::int32_t bytes_min) const { return borrow(bytes_min).size(); }
+
+  std::vector<stream::BorrowedBatch> borrow(std::int32_t bytes_min = 1) const {
     const stream::FetchRequest request{
         .partitions = {{{"x", 0}}}, .bytes_min = bytes_min, .may_borrow = true};
     const auto fetched = stream::wait_for<stream::FetchResult>(
         [&](auto done) { broker.service()->fetch(request, std::move(done)); });
-    return fetched.at(0).borrowed.size();
+    return fetched.at(0).borrowed;
   }
 
   std::filesystem::path segment() const {
@@ -106,6 +108,30 @@ TEST_CASE("kafka copies: a run of large batches is borrowed across segments") {
   for (int i = 0; i < 10; ++i) all += rig.append(70'000);
   CHECK(rig.count_borrowed(1) == 10);
   CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+}
+
+TEST_CASE("kafka copies: batches of 16 KB are borrowed once they complete the fetch") {
+  MappedRig rig;
+  std::string all;
+  for (int i = 0; i < 4; ++i) all += rig.append(16'000);
+  CHECK(rig.count_borrowed(1) == 0);
+  for (int i = 0; i < 50; ++i) all += rig.append(i % 10 == 9 ? 1000 : 16'000);
+  CHECK(rig.count_borrowed(1) == 45);
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+}
+
+TEST_CASE("kafka copies: borrowed batches are not current once they may have changed") {
+  MappedRig rig;
+  rig.append(100'000);
+  const stream::BorrowedBatch batch = rig.borrow().at(0);
+  rig.append(100'000);
+  CHECK(batch.owner->is_current());
+  SECTION("the log is closed") { rig.broker.close().value(); }
+  SECTION("the mapping has faulted") {
+    std::filesystem::resize_file(rig.segment(), 8192);
+    CHECK_FALSE(stream::has_valid_crc(batch.stored));
+  }
+  CHECK_FALSE(batch.owner->is_current());
 }
 
 TEST_CASE("kafka copies: two workers fill a response as one would") {

@@ -5,7 +5,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "site.hpp"
 #include "support/certificates.hpp"
@@ -47,8 +50,28 @@ TEST_CASE("net: messages of many parts arrive whole and in order", "[net]") {
   CHECK(server.stream->queued_bytes() == 0);
 }
 
+// A loan whose thread is the test's: a recall waits for finish().
+struct ManualLoan {
+  std::shared_ptr<net::Loan> lend(std::shared_ptr<const void> parts = nullptr) {
+    return std::make_shared<net::Loan>(net::Loan{[this] { return current_checks-- > 0; },
+                                                 [this] { return intact; },
+                                                 [this](net::Loan::Job work, net::Loan::Job done) {
+                                                   jobs = {std::move(work), std::move(done)};
+                                                 },
+                                                 std::move(parts)});
+  }
+  bool is_recalled() const { return !jobs.empty(); }
+  void finish() {
+    for (const net::Loan::Job& job : std::exchange(jobs, {})) job();
+  }
+
+  bool intact = true;
+  int current_checks = 1'000'000;  // that succeed
+  std::vector<net::Loan::Job> jobs{};
+};
+
 TEST_CASE("net: a peer that does not read ends a loan, and gets a checked copy", "[net]") {
-  const bool intact = GENERATE(true, false);
+  ManualLoan loan{.intact = GENERATE(true, false)};
   Site site({.stream = {.loan_timeout = brief}});
   Peer& client = site.connect();
   Peer& server = *site.served.at(0);
@@ -58,45 +81,61 @@ TEST_CASE("net: a peer that does not read ends a loan, and gets a checked copy",
   const std::string expected = "<" + *lent + ">";
   server.stream->write("<");
   server.stream->write({bytes(*lent).first(10), bytes(*lent).subspan(10)}, nullptr,
-                       [lent, intact] { return intact; });
+                       loan.lend(lent));
   server.stream->write(">");
-  REQUIRE(site.run_until([&] { return lent.use_count() == 1; }));
-  if (!intact) {
+  REQUIRE(site.run_until([&] { return loan.is_recalled(); }));
+  loan.finish();
+  CHECK(lent.use_count() == 1);
+  if (!loan.intact) {
     CHECK(server.closed == net::Stream::loan_damaged);
     return;
   }
-  std::fill(lent->begin(), lent->end(), 'x');
+  std::fill(lent->begin(), lent->end(), 'x');  // some of it is still in the socket
   client.read_all();
   REQUIRE(site.run_until([&] { return client.received.size() == expected.size(); }));
   CHECK((client.received == expected));
 }
 
 TEST_CASE("net: a lent message is completed only after its check", "[net]") {
-  const bool intact = GENERATE(true, false);
+  ManualLoan loan{.intact = GENERATE(true, false), .current_checks = GENERATE(0, 1, 2)};
+  const int checks = loan.current_checks;
   Site site({.stream = {.loan_timeout = {}}});
   Peer& client = site.connect();
-  site.served.at(0)->stream->write({bytes("lent")}, nullptr, [intact] { return intact; });
+  site.served.at(0)->stream->write({bytes("lent")}, nullptr, loan.lend());
   site.served.at(0)->stream->write(">");
   client.read_all();
+  REQUIRE(site.run_until([&] { return loan.is_recalled() || client.received.size() == 5; }));
+  CHECK(loan.is_recalled() == (checks < 2));
+  loan.finish();
   REQUIRE(site.run_until([&] { return client.closed || client.received.size() == 5; }));
-  CHECK(client.received == (intact ? "lent>" : "len"));
+  CHECK(client.received == (loan.intact || checks == 2 ? "lent>" : checks == 1 ? "len" : ""));
 }
 
-TEST_CASE("net: a lent file that was truncated closes the connection", "[net]") {
-  constexpr std::size_t size = 100'000;
+TEST_CASE("net: the socket thread does not read a lent page that is not in memory", "[net]") {
+  constexpr std::size_t size = 3'000'000;
+  constexpr std::size_t present = 2u << 20;
+  ManualLoan loan;
   Site site({.stream = {.loan_timeout = {}}});
   Peer& client = site.connect();
-  const int empty_file = ::memfd_create("lent", MFD_CLOEXEC);
-  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, empty_file, 0);
-  ::close(empty_file);
+  site.served.at(0)->stream->trust();
+  // Reading beyond the file's end would fail, where reading an evicted page would wait.
+  const int file = ::memfd_create("lent", MFD_CLOEXEC);
+  const std::string content(size, 'c');
+  REQUIRE(::write(file, content.data(), present) == static_cast<ssize_t>(present));
+  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, file, 0);
   REQUIRE(mapped != MAP_FAILED);
-  site.served.at(0)->stream->write({Bytes(static_cast<std::byte*>(mapped), size)}, nullptr,
-                                   [] { return true; });
+  const Bytes lent(static_cast<std::byte*>(mapped), size);
+  site.served[0]->stream->write({lent.first(100), bytes("|"), lent.subspan(100)}, nullptr,
+                                loan.lend());
   client.read_all();
-  CHECK(site.run_until([&] { return client.closed.has_value(); }));
-  CHECK(site.served[0]->closed == net::Stream::loan_damaged);
-  CHECK(client.received.empty());
+  REQUIRE(site.run_until([&] { return loan.is_recalled() && !client.received.empty(); }));
+  CHECK(site.served[0]->stream->is_open());
+  REQUIRE(::write(file, content.data(), size - present) == static_cast<ssize_t>(size - present));
+  loan.finish();
   ::munmap(mapped, size);
+  ::close(file);
+  REQUIRE(site.run_until([&] { return client.received.size() == size + 1; }));
+  CHECK((client.received == content.substr(0, 100) + "|" + content.substr(100)));
 }
 
 TEST_CASE("net: the write queue is bounded and reports when it shrinks", "[net]") {

@@ -1,7 +1,9 @@
 // Reader::next_batch: reads a frame at a time.
+#include <algorithm>
 #include <optional>
 
 #include "read/reader_impl.hpp"
+#include "varve/detail/base/kept_batches.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -68,13 +70,20 @@ Result<std::optional<BatchView>> Reader::Impl::step_batch(std::optional<CodecId>
 
 // The batch is in the mapping or in one of these buffers.
 void Reader::Impl::keep_batch() {
-  if (kept_.empty() || kept_.back() != file_) kept_.emplace_back(file_);
-  for (std::vector<std::byte>* buffer : {&decrypted_, &copied_}) {
-    if (buffer->empty()) continue;
-    const auto kept = std::make_shared<std::vector<std::byte>>();
-    kept_.emplace_back(kept);
-    kept->swap(*buffer);
-  }
+  if (kept_files_.empty() || kept_files_.back() != file_) kept_files_.push_back(file_);
+  for (std::vector<std::byte>* buffer : {&decrypted_, &copied_})
+    if (!buffer->empty()) kept_buffers_.emplace_back().swap(*buffer);
+}
+
+bool Reader::Impl::are_kept_current(const Reader& reader) noexcept {
+  const Impl& self = *reader.impl_;
+  return !self.core_->closed.load() && std::ranges::none_of(self.kept_files_, [](const auto& file) {
+    return file->mapping->faulted();
+  });
+}
+
+bool detail::are_kept_batches_current(const Reader& reader) noexcept {
+  return has_current_batches(reader);
 }
 
 void Reader::keep_batch() { impl_->keep_batch(); }

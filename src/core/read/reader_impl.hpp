@@ -44,6 +44,8 @@ struct ReaderName {
 };
 }  // namespace detail
 
+inline bool has_current_batches(const Reader& reader) noexcept;
+
 struct Reader::Impl : detail::RecordCursor {
   Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options)
       : core_(std::move(core)), options_(options) {
@@ -57,6 +59,11 @@ struct Reader::Impl : detail::RecordCursor {
   Result<std::optional<BatchView>> step_batch(std::optional<CodecId> verbatim);
   Result<bool> look();
   void keep_batch();
+  static bool are_kept_current(const Reader& reader) noexcept;
+  // For functions that cannot name this private class.
+  friend bool has_current_batches(const Reader& reader) noexcept {
+    return are_kept_current(reader);
+  }
   bool at_batch_end() const noexcept;
   Result<void> check_truncations();
   std::uint64_t forget_truncated() noexcept;
@@ -168,7 +175,8 @@ struct Reader::Impl : detail::RecordCursor {
   // For next_batch().
   std::optional<BatchView> encoded_{};  // the last compressed frame that was entered
   std::vector<RecordView> batch_records_{};
-  std::vector<std::shared_ptr<const void>> kept_{};
+  std::vector<std::shared_ptr<const detail::SegmentFile>> kept_files_{};
+  std::vector<std::vector<std::byte>> kept_buffers_{};
 };
 
 }  // namespace varve::inline v0

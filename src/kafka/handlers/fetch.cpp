@@ -3,8 +3,8 @@
 #include <chrono>
 #include <limits>
 
+#include "kafka/handlers/fetch_loan.hpp"
 #include "kafka/handlers/support.hpp"
-#include "stream/format/batch.hpp"
 #include "varve/environment.hpp"
 
 namespace varve::inline v0::kafka {
@@ -55,12 +55,6 @@ Fetched admit_fetched(stream::FetchResult partitions, const MemoryPool& pool, Le
   if (withheld)
     for (auto& partition : partitions) partition.drop_batches();
   return {std::move(partitions), withheld};
-}
-
-bool are_borrowed_batches_intact(const stream::FetchResult& partitions) {
-  return std::ranges::all_of(partitions, [](const stream::FetchedPartition& one) {
-    return std::ranges::all_of(one.borrowed, stream::has_valid_crc, &stream::BorrowedBatch::stored);
-  });
 }
 
 wire::Records to_wire_records(const stream::FetchedPartition& fetched,
@@ -128,13 +122,12 @@ void set_all_fetched(Call& call, const std::vector<FetchAnswer*>& answers, Fetch
     stream::FetchedPartition& one = all->at(i);
     set_fetched(call, *answers[i], one, read_committed);
     if (one.batches.empty()) continue;
-    if (!one.borrowed.empty() && !call.outcome.loan)
-      call.outcome.loan = [kept] { return are_borrowed_batches_intact(*kept); };
     if (one.size_bytes() < wire::Records::splice_bytes_min)
       answers[i]->records = {one.batches, all};
     else
       answers[i]->records = to_wire_records(kept->emplace_back(std::move(one)), kept);
   }
+  if (auto loan = make_loan(kept, call.context().mailbox)) call.outcome.loan = std::move(loan);
   if (fetched.withheld) call.outcome.pause = fetch_retry_pause;
 }
 

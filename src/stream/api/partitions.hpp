@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <concepts>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -128,14 +129,26 @@ struct AbortedTransaction {
   void fields(auto& io) { io(producer_id, first_offset, marker_offset); }
 };
 
+// Keeps borrowed batches mapped. Any thread. Release it before the Service is destroyed; that never
+// blocks.
+class Lender {
+ public:
+  // Whether the batches are surely still as they were verified. It neither reads them nor blocks.
+  virtual bool is_current() const noexcept = 0;
+  // Runs `task` on a thread that may wait for the disk.
+  virtual void post(std::function<void()> task) const = 0;
+
+ protected:
+  ~Lender() = default;
+};
+
 // A verified batch that is still in a mapped file. Use it soon, because the kernel may evict its
 // pages. If the file fails, they give EFAULT or zeros.
 struct BorrowedBatch {
   std::size_t position = 0;  // in FetchedPartition::batches, which has only the batch's header
   Bytes records{};           // what belongs at that position
   Bytes stored{};            // the records with their stored header, for checking the CRC
-  // Keeps the bytes mapped. Release it before the Service is destroyed; that never blocks.
-  std::shared_ptr<const void> owner{};
+  std::shared_ptr<const Lender> owner{};
 };
 
 struct FetchedPartition {

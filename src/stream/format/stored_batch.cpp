@@ -353,7 +353,7 @@ Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, B
 }
 
 bool borrow_as_kafka(const BatchView& view, std::int32_t leader_epoch,
-                     std::shared_ptr<const void> owner, FetchedPartition& out) {
+                     std::shared_ptr<const Lender> owner, FetchedPartition& out) {
   const auto stored = view_stored(view);
   if (!stored || has_linked_blocks(stored->batch, stored->header)) return false;
   const Bytes header = stored->batch.first(BatchHeader::bytes);

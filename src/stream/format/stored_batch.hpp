@@ -69,7 +69,7 @@ Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, B
 // Appends only the header of `view` to `out.batches`, and its records to `out.borrowed`. Returns
 // false, and appends nothing, if the batch cannot be sent as it is stored.
 bool borrow_as_kafka(const BatchView& view, std::int32_t leader_epoch,
-                     std::shared_ptr<const void> owner, FetchedPartition& out);
+                     std::shared_ptr<const Lender> owner, FetchedPartition& out);
 
 // Appends a batch without records, which moves a consumer from `begin` towards `end`.
 void append_gap(std::int64_t begin, std::int64_t end, std::int32_t leader_epoch, Buffer& out);

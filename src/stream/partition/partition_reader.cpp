@@ -9,15 +9,15 @@
 #include "stream/format/stored_batch.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/kept_batches.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-// Copying a smaller batch costs less than checking it again on the socket thread.
-constexpr std::size_t borrowed_bytes_min = 64u << 10;
-static_assert(borrowed_bytes_min >= BatchLender::result_bytes_min);
+// Copying a smaller batch costs less than two more entries in a gathered write.
+constexpr std::size_t borrowed_bytes_min = 8u << 10;
 
 Status out_of_range(const PartitionView& view, std::int64_t offset) {
   return {Errc::offset_out_of_range,
@@ -36,7 +36,10 @@ void reserve_fetch(const BatchView& first, const ReadLimits& limits, Buffer& out
   const std::uint64_t offsets = static_cast<std::uint64_t>(limits.end) - first.offsets.begin.value;
   const std::uint64_t batches = offsets / first.offsets.size() + 1;
   const std::size_t size = first.encoded->bytes.size();
-  out.reserve(batches > limits.bytes_max / size ? limits.bytes_max : batches * size);
+  const std::size_t most = limits.lender && size >= borrowed_bytes_min
+                               ? std::min(limits.bytes_max, BatchLender::result_bytes_min + size)
+                               : limits.bytes_max;
+  out.reserve(batches > most / size ? most : batches * size);
 }
 
 Error report_damage(const PartitionView& view, DamagedRange range) {
@@ -109,7 +112,8 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
     const bool must = limits.at_least_one && size == 0;
     const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
     if (!must && !fits()) return true;
-    const bool borrows = limits.lender && stored >= borrowed_bytes_min + stored_prefix_bytes;
+    const bool borrows = limits.lender && stored >= borrowed_bytes_min &&
+                         size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
     if (borrows && own) reader = &limits.lender->keep(*std::exchange(own, std::nullopt));
     if (borrows) reader->keep_batch();
     if (borrows && borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {
@@ -255,6 +259,10 @@ BatchLender::~BatchLender() {
     executor_.post(
         [all = std::make_shared<std::vector<Reader>>(std::move(readers_))] { all->clear(); });
   });
+}
+
+bool BatchLender::is_current() const noexcept {
+  return std::ranges::all_of(readers_, detail::are_kept_batches_current);
 }
 
 Status PartitionView::check(std::int32_t client_epoch) const {

@@ -40,7 +40,7 @@ struct VARVE_EXPORT PartitionView {
 };
 
 // Owns the borrowed batches of one fetch, through the Readers that keep them.
-class BatchLender {
+class BatchLender final : public Lender {
  public:
   // A partition's result borrows only the batches that take it to this size or beyond.
   static constexpr std::size_t result_bytes_min = 64u << 10;
@@ -50,6 +50,9 @@ class BatchLender {
   BatchLender& operator=(const BatchLender&) = delete;
   // Leaves the Readers to a worker, because closing a deleted segment waits for the disk.
   ~BatchLender();
+
+  bool is_current() const noexcept override;
+  void post(Task task) const override { executor_.post(std::move(task)); }
 
   // The result is valid until the next call.
   Reader& keep(Reader reader) { return readers_.emplace_back(std::move(reader)); }

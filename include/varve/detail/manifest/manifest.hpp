@@ -205,9 +205,10 @@ class ManifestKeeper {
         facts_(std::move(manifest)),
         stored_generation_(facts_.generation) {}
 
-  // Calls `mark`, now and later, with the generation of each unclean manifest that is durable and
-  // has no dropped segment left to delete. It runs under the lock and must not throw. Empty: stop.
-  void on_durable(std::function<void(std::uint64_t generation)> mark) noexcept {
+  // Calls `mark` now and after each change, with the generation that was last stored or opened. It
+  // runs under the lock and must not throw. Empty: stop.
+  using Mark = std::function<void(const ManifestFacts& now, std::uint64_t stored_generation)>;
+  void on_stored(Mark mark) noexcept {
     const std::lock_guard lock(mutex_);
     mark_.swap(mark);
     mark_locked();
@@ -276,9 +277,8 @@ class ManifestKeeper {
  private:
   Manifest whole() const { return {facts_, segments_.all()}; }
 
-  // Recovery has made an unclean manifest durable. It does not sync a clean one.
   void mark_locked() const noexcept {
-    if (mark_ && !facts_.clean && facts_.dropped.empty()) mark_(stored_generation_);
+    if (mark_) mark_(facts_, stored_generation_);
   }
 
   void renew_spare_locked() noexcept {
@@ -291,7 +291,7 @@ class ManifestKeeper {
   SegmentTable segments_;
   ManifestFacts facts_;
   std::uint64_t stored_generation_;  // a failed update raises only that of facts_
-  std::function<void(std::uint64_t)> mark_;
+  Mark mark_;
   bool keeps_spare_ = false;
 };
 

@@ -45,7 +45,7 @@ class ReplicaState {
   ReplicaState(const ReplicaState&) = delete;
   ReplicaState& operator=(const ReplicaState&) = delete;
   ~ReplicaState() {
-    if (manifest_) manifest_->on_durable({});
+    if (manifest_) manifest_->on_stored({});
   }
 
   // From now on keeps the sync mark of that manifest. Call it at most once.
@@ -110,6 +110,7 @@ class ReplicaState {
   Shown shown_{};
   std::uint64_t synced_index_ = 0;
   std::uint64_t marked_generation_ = 0;  // 0: a write may await its sync
+  bool is_closed_ = false;               // the manifest is clean
   std::atomic<std::uint64_t> requested_start_{0};
   // Held from a write to the end of its sync: only one of two concurrent syncs would see a failure.
   std::mutex sync_mutex_;
@@ -165,11 +166,17 @@ inline Result<Latest> ReplicaState::read_durable(const StorageBackend& storage, 
   return read_latest(file);
 }
 
+// Recovery has made an unclean manifest durable. A closed log has no marks: it may be replaced by a
+// copy that is not synced.
 inline void ReplicaState::mark_syncs_of(std::shared_ptr<ManifestKeeper> manifest) {
-  const LogId log = manifest->look([](const ManifestFacts& now) { return now.log; });
   manifest_ = std::move(manifest);
-  manifest_->on_durable([this, log](std::uint64_t generation) {
-    store_release(mapping_->data() + SyncMarks::manifest_at, marks_.of_manifest(log, generation));
+  manifest_->on_stored([this](const ManifestFacts& now, std::uint64_t generation) {
+    const std::lock_guard lock(shown_mutex_);
+    is_closed_ = now.clean;
+    show_sync_mark();
+    const bool holds = !is_closed_ && now.dropped.empty();
+    store_release(mapping_->data() + SyncMarks::manifest_at,
+                  holds ? marks_.of_manifest(now.log, generation) : 0);
   });
 }
 
@@ -183,7 +190,8 @@ inline std::uint64_t ReplicaState::mark_synced(std::uint64_t generation) noexcep
 
 inline void ReplicaState::show_sync_mark() noexcept {
   const std::uint64_t mark = marks_.of_state(marked_generation_, shown_.cuts, requested_start_);
-  store_release(mapping_->data() + SyncMarks::state_at, marked_generation_ != 0 ? mark : 0);
+  const bool holds = !is_closed_ && marked_generation_ != 0;
+  store_release(mapping_->data() + SyncMarks::state_at, holds ? mark : 0);
 }
 
 inline Result<void> ReplicaState::check(StorageBackend& storage) {

@@ -1,0 +1,24 @@
+// Loan: bytes of mapped files that a Stream sends without copying them first.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+namespace varve::inline v0::net {
+
+// Any thread may release it.
+struct Loan {
+  using Job = std::function<void()>;
+
+  // Whether the bytes are surely still those that were lent. It neither reads them nor blocks.
+  std::function<bool()> is_current{};
+  // Finds that out by reading them, which may wait for the disk. Called within `work`.
+  std::function<bool()> verify{};
+  // Runs `work` on a thread that may wait for the disk, and then `done` on the Stream's thread,
+  // also if `work` has thrown.
+  std::function<void(Job work, Job done)> offload{};
+  // Keeps all parts of the message alive.
+  std::shared_ptr<const void> parts{};
+};
+
+}  // namespace varve::inline v0::net
