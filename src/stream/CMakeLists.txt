@@ -43,6 +43,7 @@ set(sources
     base/disk_budget.cpp
     base/error.cpp
     base/executor.cpp
+    base/finding_board.cpp
     base/id_budget.cpp
     base/memory_limit.cpp
     base/node_capacity.cpp

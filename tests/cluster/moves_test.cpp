@@ -30,7 +30,7 @@ TEST_CASE("cluster: partitions are under-replicated until a removed node is repl
   nodes.settle();
   nodes.stop(3);
   REQUIRE(comes_true([&] { return nodes.admin().remove_node(3).has_value(); }));
-  const stream::Service& service = nodes.service(1);
+  stream::Service& service = nodes.service(1);
   REQUIRE(comes_true([&] {
     const stream::ClusterHealth health = stream::summarize_cluster(service);
     return !health.nodes.contains(3) && health.leaderless + health.moving == 0;

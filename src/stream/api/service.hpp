@@ -9,6 +9,7 @@
 
 #include "stream/api/catalog.hpp"
 #include "stream/api/counters.hpp"
+#include "stream/api/finding.hpp"
 #include "stream/api/requests.hpp"
 #include "varve/detail/base/process.hpp"
 
@@ -93,6 +94,8 @@ class VARVE_EXPORT DirectService : public Service {
 
   virtual void disk_space(const Done<DiskSpace>& done) { done({}); }
   virtual std::string store_claim_id() const { return {}; }  // see Broker
+  // What the parts of this node report.
+  virtual Findings own_findings() const { return {}; }
 
   // A client's connection counts against the node's file descriptors while the result lives, which
   // may outlast this object. A server refuses the connection that causes an excess.

@@ -15,6 +15,7 @@
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
+#include "stream/base/finding_board.hpp"
 #include "stream/base/node_capacity.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/stream/options.hpp"
@@ -42,6 +43,7 @@ struct Context {
   std::atomic<bool> closed{false};
   DiskReserve reserve;
   Executor executor;
+  mutable FindingBoard findings{};
   // What all nodes of the cluster support. It never falls once the broker is open.
   std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
   std::shared_ptr<IdBudget> producer_budget = make_producer_budget(*this);

@@ -173,8 +173,10 @@ std::string_view outage_of(const ClusterView& view) {
   return {};
 }
 
-HealthFindings check_node_health(const Service& service) {
+HealthFindings check_node_health(Service& service) {
   HealthFindings all;
+  for (const Finding& one : service.direct().own_findings())
+    all.push_back({one.severity == Severity::error, one.check, one.cause, one.remedy});
   if (service.options().tier.store && service.tier_metrics().failing != 0)
     all.push_back({false, "tier-failing",
                    "this broker's work on the object store is failing, so its disk can fill",

@@ -22,7 +22,7 @@ using HealthFindings = std::vector<HealthFinding>;
 VARVE_EXPORT std::string_view outage_of(const ClusterView& view);
 
 // Nodes and replicas, from this node's memory.
-VARVE_EXPORT HealthFindings check_node_health(const Service& service);
+VARVE_EXPORT HealthFindings check_node_health(Service& service);
 
 // Asks the leaders and the coordinator. `service` must forward requests, and live until `done`.
 VARVE_EXPORT void check_data_health(Service& service, Done<HealthFindings> done);

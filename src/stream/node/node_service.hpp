@@ -29,6 +29,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
   bool has_excess_connections() const override;
   TierMetrics tier_metrics() const override;
   std::string store_claim_id() const override;
+  Findings own_findings() const override { return node_.context().findings.collect(); }
   Catalog& catalog() const override { return node_.catalog(); }
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
