@@ -167,6 +167,9 @@ DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& aft
   SharePartition* const settled = touch(last.next.id);
   if (settled != nullptr) settled->settle(last);
   if (!last.status.ok()) ++context_.counters.share_dead_letter_errors;
+  if (!last.status.ok() && !copy_failure_) copy_failure_ = std::make_unique<CopyFailure>(context_);
+  if (copy_failure_ && settled != nullptr)
+    copy_failure_->note(request.session.group, topics_.at(last.next.id.topic), last);
   if (!last.status.ok() && settled != nullptr && now >= next_warning_) {
     next_warning_ = now + std::chrono::minutes(1);
     const TopicPartition of{topics_.at(last.next.id.topic), last.next.id.partition};

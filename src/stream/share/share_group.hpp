@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "stream/base/context.hpp"
+#include "stream/share/copy_failure.hpp"
 #include "stream/share/share_members.hpp"
 #include "stream/share/share_partition.hpp"
 
@@ -79,6 +80,7 @@ class ShareGroup {
   std::int64_t now_ms_ = context_.now_ms();
   Clock::time_point had_dead_letter_topic_at_ = now_;
   Clock::time_point next_warning_{};
+  std::unique_ptr<CopyFailure> copy_failure_;  // null before the first one
   Waiters waiters_;
   std::map<ShareId, bool> touched_;  // since publish(); true if it was added or removed
 };
