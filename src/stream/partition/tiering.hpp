@@ -132,6 +132,8 @@ class Tiering {
   // See Broker::store_claim_id().
   virtual std::string claim_id() const = 0;
   virtual TierMetrics metrics() const = 0;
+  // Whether TierMetrics::failing is positive. Unlike metrics(), it takes no lock of a log.
+  virtual bool is_failing() const = 0;
 };
 
 // Checks that the store is this broker's, and rebuilds `metadata` and the partitions from it if

@@ -149,8 +149,6 @@ class TierManager final : public Tiering {
     std::unique_lock lock(mutex_);
     const tier::CacheStatistics cache = cache_ ? cache_->statistics() : tier::CacheStatistics();
     lock.unlock();
-    const bool failing = round_.is_failing() || updating_.is_failing() || upkeep_.is_failing() ||
-                         marking_.is_failing() || retention_.is_failing() || !claim_id().empty();
     TierMetrics all{.uploads = context_.uploads,
                     .uploaded_bytes = context_.uploaded_bytes,
                     .downloads = cache.downloads,
@@ -160,7 +158,7 @@ class TierManager final : public Tiering {
                     .requests = store.requests,
                     .retries = store.retries,
                     .errors = context_.errors,
-                    .failing = failing ? 1u : 0u,
+                    .failing = has_failing_task() ? 1u : 0u,
                     .cache_bytes = cache.bytes,
                     .undeleted_objects = upkeep_.undeleted_objects(),
                     .waiting_lookups = context_.waiting_lookups};
@@ -168,8 +166,17 @@ class TierManager final : public Tiering {
     return all;
   }
 
+  bool is_failing() const override {
+    return has_failing_task() || std::ranges::any_of(partitions(), &TieredPartition::is_failing);
+  }
+
  private:
   bool in_cluster() const { return table_ == nullptr; }
+
+  bool has_failing_task() const {
+    return round_.is_failing() || updating_.is_failing() || upkeep_.is_failing() ||
+           marking_.is_failing() || retention_.is_failing() || !claim_id().empty();
+  }
 
   Result<void> check_store() {
     if (context_.broker.options.tier.restore) {

@@ -397,7 +397,7 @@ Result<void> TieredPartition::expire(Partition& partition, const PartitionView& 
 }
 
 void TieredPartition::add_metrics(TierMetrics& metrics) const {
-  metrics.failing += task_.is_failing() || deletion_.is_failing() ? 1u : 0u;
+  metrics.failing += is_failing() ? 1u : 0u;
   metrics.undeleted_objects += deleter_.refused();
   if (const auto listing = listed()) {
     metrics.archived_bytes += listing->archive.bytes();

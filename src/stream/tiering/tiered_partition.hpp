@@ -55,6 +55,7 @@ class TieredPartition final : public PartitionArchive,
   const std::string& folder() const { return folder_; }
   bool is_detached() const { return stop_.stop_requested(); }
   bool is_running() const { return task_.is_running() || deletion_.is_running(); }
+  bool is_failing() const { return task_.is_failing() || deletion_.is_failing(); }
   void add_metrics(TierMetrics& metrics) const;
 
  private:
