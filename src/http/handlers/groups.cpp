@@ -47,9 +47,8 @@ std::vector<stream::TopicPartition> assigned_partitions(const stream::GroupDescr
       .value_or(std::vector<stream::TopicPartition>());
 }
 
-// Gives a share group the assignments of a consumer group, and takes finished records off its lag.
-void add_shares(const stream::ShareGroupDescription& shares, stream::GroupDescription& group,
-                Lags& lags) {
+// Gives a share group the assignments of a consumer group.
+void add_shares(const stream::ShareGroupDescription& shares, stream::GroupDescription& group) {
   group.error = shares.status.code;
   group.members.clear();
   for (const stream::ShareMember& member : shares.members) {
@@ -58,13 +57,6 @@ void add_shares(const stream::ShareGroupDescription& shares, stream::GroupDescri
       for (const std::int32_t index : topic.partitions) assigned.push_back({topic.name, index});
     group.members.push_back({member.id, std::nullopt, member.client_id, member.client_host});
     group.members.back().assignment = stream::encode_assignment(std::move(assigned));
-  }
-  for (stream::PartitionLag& one : lags) {
-    const auto found = std::ranges::lower_bound(shares.progress, one.partition, {},
-                                                &stream::ShareProgress::partition);
-    if (found == shares.progress.end() || found->partition != one.partition) continue;
-    one.lag = std::min(one.lag, found->lag(one.high_watermark));
-    one.held_back = std::min(one.held_back, one.lag);
   }
 }
 
@@ -76,11 +68,10 @@ void describe_group(Exchange& exchange, const std::string& name, Lags lags, cons
   const auto described = [&exchange, lags, next](const stream::GroupDescription& group) {
     if (group.protocol_type != "share") return next(group, lags);
     const auto shared = [group, lags, next](const stream::ShareGroupDescription& shares) {
-      auto [whole, unfinished] = std::pair(group, lags);
+      stream::GroupDescription whole = group;
       // It may have been deleted meanwhile.
-      if (shares.status.code != stream::Errc::group_id_not_found)
-        add_shares(shares, whole, unfinished);
-      next(whole, unfinished);
+      if (shares.status.code != stream::Errc::group_id_not_found) add_shares(shares, whole);
+      next(whole, lags);
     };
     exchange.send(stream::DescribeShareGroup{group.group}, shared);
   };

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "kafka/handlers/support.hpp"
+#include "stream/client/group_lag.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::kafka {
@@ -76,7 +77,7 @@ void set_share_offsets(Call& call, const stream::ShareGroupDescription& group,
       std::move(ends), call.then<stream::DescribePartitions::Reply>([lags](const auto& described) {
         for (std::size_t i = 0; i < lags.size(); ++i)
           if (described.at(i).status.ok())
-            *lags[i].second = lags[i].first.lag(described[i].high_watermark);
+            *lags[i].second = stream::share_lag(lags[i].first, described[i]);
       }));
 }
 

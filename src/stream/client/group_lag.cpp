@@ -11,10 +11,24 @@
 namespace varve::inline v0::stream {
 namespace {
 
-PartitionLag lag_of(const CommittedOffset& committed, const PartitionDescription& partition) {
+struct GroupPositions {
+  FetchOffsetsResult committed{};
+  std::vector<ShareProgress> shares{};  // sorted
+};
+
+std::int64_t lag_from(std::int64_t offset, const PartitionDescription& partition) {
+  const std::int64_t next = std::max(offset, partition.log_start_offset);
+  return std::max<std::int64_t>(partition.high_watermark - next, 0);
+}
+
+PartitionLag lag_of(const CommittedOffset& committed, const std::vector<ShareProgress>& shares,
+                    const PartitionDescription& partition) {
   if (!partition.status.ok()) return {committed.partition, committed.offset};
-  const std::int64_t next = std::max(committed.offset, partition.log_start_offset);
-  const std::int64_t lag = std::max<std::int64_t>(partition.high_watermark - next, 0);
+  const auto shared =
+      std::ranges::lower_bound(shares, committed.partition, {}, &ShareProgress::partition);
+  const std::int64_t lag = shared != shares.end() && shared->partition == committed.partition
+                               ? share_lag(*shared, partition)
+                               : lag_from(committed.offset, partition);
   return {committed.partition, committed.offset, partition.high_watermark, lag,
           std::min(lag, partition.held_back())};
 }
@@ -38,21 +52,36 @@ void add_uncommitted(const Catalog& catalog, const GroupDescription& group,
   std::ranges::sort(offsets, {}, &CommittedOffset::partition);
 }
 
-void fetch_group_positions(Service& service, const std::string& name,
-                           Done<FetchOffsetsResult> done) {
+void add_share_progress(Service& service, const std::string& name, FetchOffsetsResult committed,
+                        Done<GroupPositions> done) {
+  service.send(DescribeShareGroup{name}, [all = std::move(committed), done = std::move(done)](
+                                             ShareGroupDescription group) mutable {
+    // It may have been deleted meanwhile.
+    if (group.status.code != Errc::group_id_not_found) all.error = group.status.code;
+    done({std::move(all), std::move(group.progress)});
+  });
+}
+
+void fetch_group_positions(Service& service, const std::string& name, Done<GroupPositions> done) {
   auto fetched = [&service, name, done = std::move(done)](FetchOffsetsResult found) {
-    if (found.error != Errc::none) return done(std::move(found));
-    service.send(DescribeGroup{name},
-                 [&service, done, all = std::move(found)](const GroupDescription& group) mutable {
-                   all.error = group.error;
-                   add_uncommitted(service.catalog(), group, all.offsets);
-                   done(std::move(all));
-                 });
+    if (found.error != Errc::none) return done({std::move(found)});
+    service.send(DescribeGroup{name}, [&service, name, done, all = std::move(found)](
+                                          const GroupDescription& group) mutable {
+      if (group.protocol_type == "share")
+        return add_share_progress(service, name, std::move(all), done);
+      all.error = group.error;
+      add_uncommitted(service.catalog(), group, all.offsets);
+      done({std::move(all)});
+    });
   };
   service.send(FetchOffsets{.group = name, .patience = Patience::report}, std::move(fetched));
 }
 
 }  // namespace
+
+std::int64_t share_lag(const ShareProgress& progress, const PartitionDescription& partition) {
+  return std::min(lag_from(progress.start, partition), progress.lag(partition.high_watermark));
+}
 
 void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done) {
   group_lags(service, {std::move(group)},
@@ -61,26 +90,27 @@ void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> 
 
 void group_lags(Service& service, std::vector<std::string> groups,
                 Done<std::vector<Listing<PartitionLag>>> done) {
-  auto describe = [&service, done = std::move(done)](std::vector<FetchOffsetsResult> found) {
+  auto describe = [&service, done = std::move(done)](std::vector<GroupPositions> found) {
     DescribePartitions request;
     std::map<TopicPartition, std::size_t> places;
-    for (const FetchOffsetsResult& group : found)
-      for (const CommittedOffset& one : group.offsets)
+    for (const GroupPositions& group : found)
+      for (const CommittedOffset& one : group.committed.offsets)
         if (places.try_emplace(one.partition, places.size()).second)
           request.partitions.push_back(one.partition);
     auto finish = [found = std::move(found), places = std::move(places),
                    done](const std::vector<PartitionDescription>& described) {
       std::vector<Listing<PartitionLag>> lags;
-      for (const FetchOffsetsResult& group : found) {
-        lags.push_back({group.error});
-        for (const CommittedOffset& one : group.offsets)
-          lags.back().items.push_back(lag_of(one, described[places.at(one.partition)]));
+      for (const GroupPositions& group : found) {
+        lags.push_back({group.committed.error});
+        for (const CommittedOffset& one : group.committed.offsets)
+          lags.back().items.push_back(
+              lag_of(one, group.shares, described[places.at(one.partition)]));
       }
       done(std::move(lags));
     };
     service.send(std::move(request), std::move(finish));
   };
-  const Gather<FetchOffsetsResult> fetched(groups.size(), std::move(describe));
+  const Gather<GroupPositions> fetched(groups.size(), std::move(describe));
   for (std::size_t i = 0; i < groups.size(); ++i)
     fetch_group_positions(service, groups[i], fetched.slot(i));
 }

@@ -16,8 +16,13 @@ struct PartitionLag {
   std::int64_t held_back = 0;  // the part of the lag that is behind an open transaction
 };
 
+// The retained records of a partition that a share group has not finished.
+VARVE_EXPORT std::int64_t share_lag(const ShareProgress& progress,
+                                    const PartitionDescription& partition);
+
 // For each partition in which the group has an offset or a member, in order. Without an offset, all
-// retained records count. The listing's error is the coordinator's.
+// retained records count. A share group has its share_lag(). The listing's error is the
+// coordinator's.
 // `done` is called as by Service, which must live until then.
 VARVE_EXPORT void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done);
 // The same for several groups, in their order. Each partition is asked once.
