@@ -55,7 +55,7 @@ GATEWAYS = {"kafka", "grpc", "http"}
 # The folders of these modules from the bottom up. A folder may include the folders before it.
 FOLDERS = {
     "stream": "api format base table topic partition group share transaction backup coordinator "
-              "tiering node client search".split(),
+              "tiering node client health search".split(),
     "cluster": "metadata protocol routing planning restore node admin".split(),
 }
 

@@ -31,6 +31,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Partitions of {{ $labels.instance }} are recovering or waiting for the disk"
+      - alert: VarveFindings
+        expr: max by (job, check) (varve_health_findings{check!~"down|disk-.*|cut-off|no-majority|catching-up|unavailable|starting|clock-skew|kept-copies|node-outdated|leaderless|under-replicated|offline|replica-failed|damaged|tier-failing"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has the finding {{ $labels.check }}; run varve health"
       - alert: VarveNoController
         expr: varve_cluster_has_controller == 0
         for: 1m

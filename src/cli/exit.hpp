@@ -12,10 +12,11 @@ namespace varve::cli {
 // The documented exit codes.
 enum class Exit : int {
   ok = 0,
-  usage = 2,    // the command line makes no sense
-  error = 3,    // I/O, or anything else that is not below
-  corrupt = 4,  // durable records are damaged or missing
-  locked = 5,   // somebody else has the log open for writing
+  usage = 2,      // the command line makes no sense
+  error = 3,      // I/O, or anything else that is not below
+  corrupt = 4,    // durable records are damaged or missing
+  locked = 5,     // somebody else has the log open for writing
+  unhealthy = 6,  // only on request: a check has run, and has found a fault
 };
 
 // Writes "varve: <message>" to standard error.

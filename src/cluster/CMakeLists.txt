@@ -32,6 +32,7 @@ set(sources
     node/disk_watch.cpp
     node/gossip.cpp
     node/healer.cpp
+    node/health/examiner.cpp
     node/health_watch.cpp
     node/inquiry.cpp
     node/kept_copies.cpp
@@ -53,7 +54,6 @@ set(sources
     node/start_gate.cpp
     node/startup.cpp
     node/steward.cpp
-    node/sync_probe.cpp
     node/transport.cpp
     node/views.cpp
     node/voter_check.cpp
@@ -64,6 +64,7 @@ set(sources
     planning/planner_moves.cpp
     planning/planner_topics.cpp
     planning/replica_limits.cpp
+    planning/stop_check.cpp
     protocol/messages.cpp
     protocol/relayed.cpp
     restore/cuts.cpp

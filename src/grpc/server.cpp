@@ -20,6 +20,7 @@
 #include "net/tls_watch.hpp"
 #include "options/checks.hpp"
 #include "stream/base/memory_shares.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
@@ -145,9 +146,7 @@ class Server::Impl {
 
   // A node serves once it has joined its cluster, and while it is healthy.
   void report_health() {
-    const stream::ClusterViewPtr cluster = context_.service->catalog().cluster();
-    const bool ready = !context_.service->catalog().is_declaring() &&
-                       (!cluster || (cluster->ready && cluster->own_condition().passes_probes()));
+    const bool ready = stream::why_not_ready(*context_.service).empty();
     if (std::exchange(serving_, ready) == ready) return;
     for (const char* service : {"", "varve.v1.Broker"})
       server_->GetHealthCheckService()->SetServingStatus(service, ready);

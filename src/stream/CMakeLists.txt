@@ -41,6 +41,7 @@ set(sources
     base/broker_journal.cpp
   base/directory_stamp.cpp
     base/disk_budget.cpp
+    base/disk_probe.cpp
     base/error.cpp
     base/executor.cpp
     base/finding_board.cpp
@@ -50,6 +51,7 @@ set(sources
     base/metered_storage.cpp
     base/own_files.cpp
     base/task_group.cpp
+    base/timed_store.cpp
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp
@@ -58,7 +60,6 @@ set(sources
     client/consumer_async.cpp
     client/declared_topics.cpp
     client/group_lag.cpp
-    client/health_check.cpp
     client/open_transactions.cpp
     client/membership.cpp
     client/offset_reset.cpp
@@ -93,11 +94,14 @@ set(sources
     group/offsets_topic.cpp
     group/target_planner.cpp
     node/append_pacer.cpp
+    health/known_findings.cpp
+    health/probes.cpp
     node/disk_eviction.cpp
     node/disk_keeper.cpp
     node/node_service.cpp
     node/local_catalog.cpp
     node/local_node.cpp
+    node/node_findings.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp

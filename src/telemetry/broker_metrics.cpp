@@ -12,6 +12,7 @@
 
 #include "stream/client/group_lag.hpp"
 #include "stream/client/topic_replication.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "telemetry/cluster_metrics.hpp"
 #include "varve/version.hpp"
 
@@ -220,6 +221,21 @@ class Scrape {
   std::size_t late_ = 0;
 };
 
+void write_findings(stream::Service& service, PrometheusText& text) {
+  std::map<std::string, std::uint64_t> counts;  // by labels
+  std::uint64_t errors = 0;
+  const stream::Findings all = stream::known_findings(service);
+  for (const stream::Finding& one : all) {
+    ++counts[prometheus_label("check", one.check) + ',' +
+             prometheus_label("severity", stream::to_text(one.severity))];
+    if (one.severity == stream::Severity::error) ++errors;
+  }
+  text.single("health_errors", "Findings that are errors.", errors);
+  text.single("health_warnings", "Findings that are warnings.", all.size() - errors);
+  text.head("health_findings", "Findings of one check.", "gauge");
+  for (const auto& [labels, count] : counts) text.sample("health_findings", "", labels, count);
+}
+
 }  // namespace
 
 void write_broker_metrics(stream::Service& service, const MetricsOptions& options,
@@ -231,6 +247,7 @@ void write_broker_metrics(stream::Service& service, const MetricsOptions& option
               1);
   service.counters().each(
       [&](auto name, auto help, auto value) { text.single(name, help, value); });
+  write_findings(service, text);
   write_cluster_metrics(service, text);
   if (service.options().tier.store) text.append(stream::prometheus_text(service.tier_metrics()));
   Scrape(service, options).write(text);

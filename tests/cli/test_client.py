@@ -216,6 +216,7 @@ class Operations(CommandTest):
         self.varve("profile create local --broker " + server.address)
         self.varve("produce t", "a\n")
         self.assertEqual(self.varve("health").stdout, "healthy\n")
+        self.assertEqual(self.column("topic describe t", "findings"), [[]])
         self.varve("backup copy", cwd=self.home)
         self.assertEqual(len(self.audited(server, "backup")), 1)
         self.check_quotas(server)
@@ -250,8 +251,11 @@ class Operations(CommandTest):
         wait_until(lambda: {"unavailable", "down", "no-majority"} <= failed_checks(), "the outage",
                    pause=0.2)
         self.varve("health", status=3)
+        self.varve("health --detailed-exit-code", status=6)
         for words in ["topic create u", "quota set --client-id c --request-percentage 1"]:
             self.assertNotIn("--tls", self.refused(words + " --timeout 1s", "majority"))
+        first.kill()
+        self.varve("health --detailed-exit-code --timeout 1s", status=3)
 
 
 class Profiles(CommandTest):

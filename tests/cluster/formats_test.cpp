@@ -132,6 +132,18 @@ TEST_CASE("cluster: the question for a node's health keeps its encoding", "[form
   check_golden(all, "health_v1.txt");
 }
 
+TEST_CASE("cluster: a node's report and the check of a stop keep their encoding", "[formats]") {
+  NodeReport report{{Health::disk_slow, "a", 3, false, 4, -2, true}, true, {3}};
+  report.condition.findings = {{{"b", stream::Severity::error}, "c", "d", {"e", 5, "f"}}};
+  const PartitionDescription partition{"t", 0, 1, 2, 3, 2, false, {{1, true, true}}};
+  Samples all;
+  all["ask"] = text(encode_request({{}, message::AskReport{true}}));
+  all["report"] = text(encode_response(Response<NodeReport>{{}, report}));
+  all["check"] = text(encode_request({{}, message::CheckStop{2}}));
+  all["verdict"] = text(encode_response(Response<StopExplanation>{{}, {{{partition}, {}}, {"g"}}}));
+  check_golden(all, "reports_v1.txt");
+}
+
 TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
   check_golden(make_samples(), "control_v1.txt");
 }

@@ -1,7 +1,11 @@
 // The decisions about sick nodes. The cluster simulator's scenarios test their effects.
+#include "cluster/node/cluster_node.hpp"
 #include "cluster/planning/disk_verdict.hpp"
 #include "cluster/planning/stop_check.hpp"
 #include "cluster/test_cluster.hpp"
+#include "stream/api/checks.hpp"
+#include "stream/health/diagnosis.hpp"
+#include "varve/tier/object_store.hpp"
 
 namespace varve::cluster {
 namespace {
@@ -22,8 +26,13 @@ TEST_CASE("health: a disk is judged against the majority", "[health]") {
 TEST_CASE("health: a node can stop if its partitions keep their quorums", "[health]") {
   PartitionDescription partition{
       "t", 0, 1, 1, 3, 2, false, {{1, true, true}, {2, true, true}, {3, true, true}}};
+  const NodeReport well{.serves = true};
+  std::map<NodeId, NodeReport> reports{{1, well}, {2, well}, {3, well}};
+  const auto causes = [&](NodeId node) {
+    return explain_stop_of(node, {partition}, reports).causes;
+  };
   const auto verdict = [&](std::int32_t node) -> std::string {
-    const StopCheck check = check_stop_of(node, {partition});
+    const StopCheck check = explain_stop_of(node, {partition}, reports).check;
     return !check.blocking.empty() ? "wait" : check.unprotected.empty() ? "stop" : "unprotected";
   };
   CHECK(verdict(1) == "stop");
@@ -39,10 +48,97 @@ TEST_CASE("health: a node can stop if its partitions keep their quorums", "[heal
     partition.replicas[2].in_sync = false;
     CHECK(verdict(1) == "wait");
   }
+  SECTION("another node is full") {
+    reports[3].condition = full_disk_condition();
+    CHECK(verdict(1) == "wait");
+    CHECK_THAT(causes(1).at(0), Catch::StartsWith("node 3 is disk-full"));
+    CHECK(verdict(3) == "stop");
+    reports[2].condition = full_disk_condition();
+    CHECK(verdict(3) == "stop");
+  }
+  SECTION("another node has not replied") {
+    reports.erase(2);
+    CHECK(causes(1) == std::vector<std::string>{"node 2 does not respond"});
+  }
+  SECTION("another node is stopping") {
+    reports[2].serves = false;
+    CHECK(verdict(1) == "wait");
+  }
+  SECTION("another replica has just failed") {
+    reports[2].condition.findings = {{stream::checks::replica_failed, "", "", {"t"}}};
+    CHECK(verdict(1) == "wait");
+    partition.topic = "other";
+    CHECK(verdict(1) == "stop");
+  }
+  SECTION("the others do not reach each other") {
+    reports[3].unreached = {2};
+    CHECK(causes(1) == std::vector<std::string>{"the link between nodes 2 and 3 is broken"});
+    CHECK(verdict(2) == "stop");
+  }
   SECTION("there is no leader") {
     partition.leader = -1;
     CHECK(verdict(1) == "wait");
   }
+}
+
+TEST_CASE("health: a node that has just stopped does not count for another's stop", "[health]") {
+  TestCluster cluster;
+  cluster.node(3).options.handover_timeout = 0ms;
+  cluster.start();
+  cluster.settle();
+  const Admin admin(cluster[1]);
+  REQUIRE(comes_true([&] { return admin.check_stop(2).value().blocking.empty(); }));
+  CHECK(admin.check_stop(9).error() == stream::Errc::broker_id_not_registered);
+  cluster.stop(3);
+  const StopExplanation explained = admin.explain_stop(2).value();
+  CHECK(explained.check.blocking.size() == 2);
+  CHECK_THAT(explained.causes.at(0), Catch::StartsWith("node 3 "));
+}
+
+TEST_CASE("health: every node has the findings of the others", "[health]") {
+  TestCluster cluster;
+  cluster.start();
+  cluster.settle();
+  const auto findings = [&] { return stream::known_findings(cluster.service(1)); };
+  REQUIRE(comes_true([&] { return findings().empty(); }));
+  stream::FindingSlot slot(ClusterNode::of(cluster.service(2))->context().findings);
+  stream::Finding finding({"test", stream::Severity::warning}, "cause", "remedy", {"t", 4, "g"});
+  slot.set({finding});
+  finding.node = 2;
+  finding.cause = "node 2: cause";
+  CHECK(comes_true([&] { return findings() == stream::Findings{finding}; }));
+  slot.clear();
+  CHECK(comes_true([&] { return findings().empty(); }));
+}
+
+TEST_CASE("health: a store that hangs is a finding", "[health]") {
+  struct HungStore final : tier::ObjectStore {
+    std::string describe() const override { return "hung://"; }
+    Result<void> put(std::string_view, const tier::Body&, const std::stop_token&) override {
+      return {};
+    }
+    Result<std::uint64_t> get(std::string_view, const tier::Sink&,
+                              const std::stop_token&) override {
+      return 0;
+    }
+    Result<std::vector<tier::ObjectInfo>> list(std::string_view, const std::stop_token&) override {
+      return std::vector<tier::ObjectInfo>();
+    }
+    Result<void> remove(std::string_view, const std::stop_token&) override {
+      meanwhile();
+      return {};
+    }
+    std::function<void()> meanwhile;
+  };
+  stream::FindingBoard board;
+  const auto hung = std::make_shared<HungStore>();
+  hung->meanwhile = [&] {
+    REQUIRE(comes_true([&] { return !board.collect().empty(); }));
+    CHECK(board.collect().at(0).check == "store-hung");
+  };
+  const auto store = stream::make_timed_store(hung, board);
+  CHECK(store->remove("key", {}));
+  CHECK(board.collect().empty());
 }
 
 TEST_CASE("health: a node that has just stopped gets no new replica", "[health]") {

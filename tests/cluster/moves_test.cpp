@@ -3,8 +3,8 @@
 
 #include "cluster/test_cluster.hpp"
 #include "stream/client/cluster_health.hpp"
-#include "stream/client/health_check.hpp"
 #include "stream/client/topic_replication.hpp"
+#include "stream/health/diagnosis.hpp"
 
 namespace varve::cluster {
 namespace {
@@ -37,8 +37,9 @@ TEST_CASE("cluster: partitions are under-replicated until a removed node is repl
   }));
   CHECK(stream::summarize_cluster(service).under_replicated == 2);
   CHECK(stream::describe_replication(service, *service.catalog().topic("t")).replicas == 3);
-  CHECK(std::ranges::count(stream::check_node_health(service), "under-replicated",
-                           &stream::HealthFinding::check) == 1);
+  CHECK(std::ranges::count_if(stream::known_findings(service), [](const stream::Finding& one) {
+          return one.check == "under-replicated" && one.scope.topic == "t";
+        }) == 1);
 
   nodes.join();
   CHECK(comes_true([&] { return stream::summarize_cluster(service).under_replicated == 0; }));

@@ -1,5 +1,5 @@
-#include "stream/client/health_check.hpp"
 #include "stream/client/open_transactions.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "stream/rig.hpp"
 
 namespace varve::stream {
@@ -16,8 +16,8 @@ TEST_CASE("group: a member has lag before its first commit", "[stream][group]") 
   CHECK(position.lag == 3);
 
   const auto findings = [&] {
-    return wait_for<HealthFindings>(
-        [&](auto done) { check_data_health(*rig.broker->service(), std::move(done)); });
+    return wait_for<Findings>(
+        [&](auto done) { diagnose(*rig.broker->service(), std::move(done)); });
   };
   CHECK(findings().at(0).check == "never-committed");
   consumer.commit().value();

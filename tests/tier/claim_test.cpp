@@ -1,6 +1,6 @@
 // A restored copy and the store of its original.
 #include "site.hpp"
-#include "stream/client/health_check.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::test {
 namespace {
@@ -56,8 +56,8 @@ TEST_CASE("claim: a rehearsal reads the original's objects, and changes none", "
   CHECK(site.store->list("", {}).value() == before);
   CHECK(site.events("tier_unclaimed") > 0);
   CHECK(std::cmp_equal(site.metric(&stream::TierMetrics::failing), site.ids().size()));
-  CHECK(std::ranges::count(stream::check_node_health(*site.broker().service()), "tier-failing",
-                           &stream::HealthFinding::check) == 1);
+  CHECK(std::ranges::count(site.broker().service()->direct().own_findings(), "tier-failing",
+                           &stream::Finding::check) == 1);
 
   stream::claim_store(*site.store, id).value();
   CHECK(comes_true([&] { return site.segments().empty() && site.events("tier_claimed") > 0; }));

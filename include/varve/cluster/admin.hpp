@@ -92,10 +92,18 @@ struct NodeHealth {
 
 // The partitions that would refuse writes while a node is stopped.
 struct StopCheck {
-  // They have no leader, or too few other replicas in sync. Wait until there are none.
+  // They have no leader, or too few other replicas that are in sync, can write and reach each other.
+  // Wait until there are none.
   std::vector<PartitionDescription> blocking{};
   // Their replication factor or write quorum always needs the node, so waiting does not help.
   std::vector<PartitionDescription> unprotected{};
+};
+
+// A StopCheck with its causes.
+struct StopExplanation {
+  StopCheck check{};
+  // For people: the faults of the other nodes, if a partition is blocking.
+  std::vector<std::string> causes{};
 };
 
 struct AdminOptions {
@@ -127,9 +135,12 @@ class VARVE_EXPORT Admin {
   // Of all nodes, ordered by id. Errors: invalid_request (the asked node runs a release before 0.3).
   Result<std::vector<NodeHealth>> health() const;
 
-  // Whether a node can be stopped now. It reserves nothing, so stop one node at a time. Errors:
-  // broker_id_not_registered.
+  // Whether a node can be stopped now. From release 0.4 on, the other nodes test their disks and
+  // links for it, which takes up to six election timeouts if one hangs. It reserves nothing, so stop
+  // one node at a time. Errors: broker_id_not_registered.
   Result<StopCheck> check_stop(std::int32_t node) const;
+  // The same with the causes.
+  Result<StopExplanation> explain_stop(std::int32_t node) const;
 
   // Moves all replicas off a node. It may be stopped once its state is "decommissioned". Errors:
   // invalid_replication_factor (too few nodes would remain), broker_id_not_registered.

@@ -19,6 +19,7 @@ add_library(
   consume_command.cpp
   damage.cpp
   diagnosis.cpp
+  findings.cpp
   group.cpp
   health.cpp
   held_back.cpp

@@ -1,4 +1,6 @@
-// varve health: what is wrong with a broker or its cluster, and what to do.
+// varve health: prints the broker's diagnosis, and what only a client can see.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
@@ -6,16 +8,21 @@
 #include "common/legacy_error_texts.hpp"
 #include "connection_flags.hpp"
 #include "diagnosis.hpp"
+#include "findings.hpp"
 #include "kafka/wire/cluster.hpp"
-#include "kafka/wire/diagnostics.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
 
+struct HealthRequest {
+  bool json = false;
+  bool detailed_exit = false;
+};
+
 class HealthReport {
  public:
-  explicit HealthReport(bool json) : report_(json) {}
+  explicit HealthReport(const HealthRequest& request) : request_(request), report_(request.json) {}
 
   Exit run(const Connection& connection) {
     const Result<bool> started = await_broker_start(connection);
@@ -25,7 +32,8 @@ class HealthReport {
       if (const auto asked = ask(connection, outage.empty()); !asked)
         add_error("incomplete", asked.error().context());
     if (is_clean_ && !report_.json()) report_.line("healthy");
-    return worse(report_.finish({}), exit_);
+    report_.end_with(exit_);
+    return report_.finish({});
   }
 
  private:
@@ -33,10 +41,18 @@ class HealthReport {
     const auto client = WireClient::connect(connection);
     if (!client.has_value()) return client.error();
     const auto nodes = (*client)->call(wire::VarveHealthRequest{false}, 0);
-    if (!nodes) return nodes.error();
+    if (!nodes) {
+      // A release before 0.3 closes the connection.
+      const bool may_be_older = detail::cause_of(nodes.error()) == detail::Cause::connection_closed;
+      return may_be_older && ask_older(connection) ? Result<void>() : nodes.error();
+    }
     VARVE_CLI_TRY(add_all(*nodes));
     if (!is_available) return {};
-    VARVE_CLI_TRY(check_addresses(**client));
+    wire::MetadataRequest of_no_topic;
+    of_no_topic.topics.emplace();
+    const auto metadata = (*client)->call(of_no_topic, 4);
+    if (!metadata) return metadata.error();
+    check_addresses(connection, *metadata);
     const auto data = (*client)->call(wire::VarveHealthRequest{true}, 0);
     if (data) return add_all(*data);
     return broker_error(
@@ -44,24 +60,45 @@ class HealthReport {
         "otherwise check the disks");
   }
 
-  Result<void> check_addresses(WireClient& client) {
-    wire::MetadataRequest request;
-    request.topics.emplace();
-    const auto metadata = client.call(request, 4);
+  // It has no diagnosis, so Kafka's metadata is all that there is.
+  Result<void> ask_older(const Connection& connection) {
+    const auto client = WireClient::connect(connection);
+    if (!client.has_value()) return client.error();
+    const auto metadata = (*client)->call(wire::MetadataRequest{}, 4);
     if (!metadata) return metadata.error();
-    Connection probe = for_probes(client.connection());
-    for (const auto& broker : metadata->brokers) {
+    add({false, "node-outdated",
+         "the broker runs an older release, so not all of its faults are known",
+         "upgrade it, and read its log meanwhile"});
+    using Partition = wire::MetadataResponse::Partition;
+    const auto check = [&](const char* name, auto has) {
+      std::ptrdiff_t count = 0;
+      for (const auto& topic : metadata->topics)
+        count += std::ranges::count_if(topic.partitions, has);
+      if (count > 0)
+        add({true, name, fmt::format("{} partitions: {}", name, count),
+             "start the nodes that are down; see 'varve partition list --under-replicated'"});
+    };
+    check("leaderless", [](const Partition& one) { return one.leader < 0; });
+    check("under-replicated", [](const Partition& one) {
+      return one.leader >= 0 && one.in_sync.size() < one.replicas.size();
+    });
+    check_addresses(connection, *metadata);
+    return {};
+  }
+
+  void check_addresses(const Connection& connection, const wire::MetadataResponse& metadata) {
+    Connection probe = for_probes(connection);
+    for (const auto& broker : metadata.brokers) {
       probe.brokers = {{broker.host, std::to_string(broker.port)}};
       if (WireClient::connect(probe).has_value()) continue;
       add({true, "unreachable",
            fmt::format("cannot connect to node {} at {}", broker.id, probe.broker_list()),
-           "check its --advertise, its certificate and the network"});
+           "check its --advertise, its certificate and the network", broker.id});
     }
-    return {};
   }
 
   Result<void> add_all(const wire::VarveHealthResponse& response) {
-    for (const auto& finding : response.findings) add(finding);
+    for (const Finding& finding : response.findings) add(finding);
     return check_outcome(response, "cannot check the health");
   }
 
@@ -71,19 +108,16 @@ class HealthReport {
     add({true, check, problem, remedy.empty() ? "see the broker's log" : remedy});
   }
 
-  void add(const wire::VarveHealthResponse::Finding& finding) {
-    const char* const severity = finding.is_error ? "error" : "warning";
-    report_.item({{"severity", severity},
-                  {"check", json_of(finding.check)},
-                  {"problem", json_of(finding.problem)},
-                  {"remedy", json_of(finding.remedy)}},
-                 fmt::format("{}: {}", severity, finding.problem));
-    if (!report_.json()) report_.line("  remedy: " + finding.remedy);
+  void add(const Finding& finding) {
+    report_.json() ? report_.item(finding_json(finding), "") : print_finding(report_, finding);
     report_.flush();
     is_clean_ = false;
-    if (finding.is_error) exit_ = Exit::error;
+    if (!finding.is_error) return;
+    const bool is_fault = request_.detailed_exit && finding.check != "incomplete";
+    exit_ = worse(exit_, is_fault ? Exit::unhealthy : Exit::error);
   }
 
+  const HealthRequest& request_;
   Report report_;
   bool is_clean_ = true;
   Exit exit_ = Exit::ok;
@@ -94,12 +128,13 @@ class HealthReport {
 void add_health_command(Command& varve) {
   Command& health =
       varve.add_command("health", "Say what is wrong with a broker or its cluster, and what to do");
-  auto& json = health.state<bool>();
-  add_json(health, json);
+  auto& request = health.state<HealthRequest>();
+  add_json(health, request.json);
+  add_detailed_exit(health, request.detailed_exit);
   const ConnectionFlags& flags = ConnectionFlags::add_to(health);
-  health.on_run([&json, &flags] {
+  health.on_run([&request, &flags] {
     const Result<Connection> connection = flags.resolve();
-    return connection ? HealthReport(json).run(*connection) : fail_request(connection.error());
+    return connection ? HealthReport(request).run(*connection) : fail_request(connection.error());
   });
 }
 

@@ -10,6 +10,7 @@
 #include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
+#include "findings.hpp"
 #include "varve/cluster/broker.hpp"
 #include "varve/cluster/readdress.hpp"
 
@@ -21,6 +22,7 @@ struct NodeRequest {
   std::shared_ptr<const Cipher> cipher{};
   bool wait = false;
   std::chrono::milliseconds patience{0};
+  bool detailed_exit = false;
   bool force = false;
   std::filesystem::path directory{};
   cluster::Options options{};
@@ -116,22 +118,29 @@ std::string count_with_example(const std::vector<cluster::PartitionDescription>&
 Result<void> can_stop(const cluster::Admin& admin, const NodeRequest& request, Report& report,
                       const cluster::NodeDescription& target) {
   const auto deadline = std::chrono::steady_clock::now() + request.patience;
-  auto check = admin.check_stop(target.id);
-  while (check && !check->blocking.empty() && std::chrono::steady_clock::now() < deadline) {
+  auto verdict = admin.explain_stop(target.id);
+  while (verdict && !verdict->check.blocking.empty() &&
+         std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    check = admin.check_stop(target.id);
+    verdict = admin.explain_stop(target.id);
   }
-  if (!check) return check.error();
-  if (!check->blocking.empty())
-    return broker_error(
-        fmt::format("node {} is needed by {}; wait until their other replicas are in sync, see "
-                    "'varve partition list'",
-                    target.id, count_with_example(check->blocking)));
+  if (!verdict) return verdict.error();
+  const cluster::StopCheck& check = verdict->check;
+  if (!check.blocking.empty()) {
+    std::string refusal =
+        fmt::format("node {} is needed by {}", target.id, count_with_example(check.blocking));
+    for (const std::string& cause : verdict->causes) refusal += "; " + cause;
+    complain(refusal +
+             (verdict->causes.empty()
+                  ? "; wait until their other replicas are in sync, see 'varve partition list'"
+                  : "; see 'varve health'"));
+    report.end_with(request.detailed_exit ? Exit::unhealthy : Exit::error);
+    return {};
+  }
   std::string line = fmt::format("node {} can be stopped", target.id);
-  if (!check->unprotected.empty())
-    line +=
-        "; for lack of replicas, writes then pause on " + count_with_example(check->unprotected);
-  report.item({{"node", target.id}, {"unprotected_partitions", check->unprotected.size()}}, line);
+  if (!check.unprotected.empty())
+    line += "; for lack of replicas, writes then pause on " + count_with_example(check.unprotected);
+  report.item({{"node", target.id}, {"unprotected_partitions", check.unprotected.size()}}, line);
   return {};
 }
 
@@ -302,11 +311,12 @@ void add_node_commands(Command& varve) {
   auto& request = node.state<NodeRequest>();
   const std::string wait_help = "Show the progress until all replicas have moved";
   on_admin(node.add_command("list", "Show the nodes and their health"), list_nodes);
-  add_node_change(node, "can-stop", "Check that the partitions can do without a node", request,
-                  can_stop)
-      .option("--wait-for", "DURATION", request.patience,
+  Command& stop = add_node_change(
+      node, "can-stop", "Check that the partitions can do without a node", request, can_stop);
+  stop.option("--wait-for", "DURATION", request.patience,
               duration_between(std::chrono::milliseconds(0), std::chrono::hours(24)),
               "How long to wait until they can (default: 0s)");
+  add_detailed_exit(stop, request.detailed_exit);
   Command& drain =
       add_node_change(node, "decommission", "Move all replicas off a node", request, decommission);
   drain.flag("--wait", request.wait, wait_help);

@@ -116,7 +116,7 @@ void Report::list(const Json& objects, const std::vector<std::string>& columns) 
 
 Exit Report::finish(const Result<void>& result) {
   output_.flush();
-  return output_.finish(result ? Exit::ok : fail_request(result.error()));
+  return output_.finish(result ? exit_ : fail_request(result.error()));
 }
 
 void on_request(Command& command, std::function<Result<void>(const Connection&, Report&)> run) {

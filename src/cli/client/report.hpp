@@ -53,10 +53,13 @@ class Report {
 
   void line(const std::string& text) { output_.line(text); }
   void flush() { output_.flush(); }
+  // Makes finish() return `exit` if the result is a success.
+  void end_with(Exit exit) { exit_ = exit; }
   Exit finish(const Result<void>& result);
 
  private:
   bool json_;
+  Exit exit_ = Exit::ok;
   Output output_;
 };
 

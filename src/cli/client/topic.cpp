@@ -12,6 +12,7 @@
 #include "cli/deletion.hpp"
 #include "client.hpp"
 #include "commands.hpp"
+#include "findings.hpp"
 #include "held_back.hpp"
 #include "offset_queries.hpp"
 #include "positions.hpp"
@@ -215,7 +216,7 @@ Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRang
 
 // Adds the ends of its partitions to `ends`.
 Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report,
-                            PartitionOffsets& ends) {
+                            const TopicFindings& diagnosis, PartitionOffsets& ends) {
   const Result<KafkaMetadata> metadata = client.topic(request.name);
   if (!metadata.has_value()) return metadata.error();
   const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
@@ -235,13 +236,18 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
                                           replica_lags(client, **metadata), archived);
   const int replicas = replication_factor(topic);
   const auto quorum = write_quorum_of(configs ? configs->all : TopicConfigs(), replicas);
+  const Findings findings =
+      diagnosis && diagnosis->contains(request.name) ? diagnosis->at(request.name) : Findings();
+  Json found = diagnosis ? Json::array() : Json();
+  for (const Finding& one : findings) found.push_back(finding_json(one));
   report.item({{"topic", json_of(request.name)},
                {"replication_factor", replicas},
                {"write_quorum", quorum ? Json(*quorum) : Json()},
                {"read_quorum", quorum ? Json(replicas - *quorum + 1) : Json()},
                {"archived_bytes", archived.empty() ? Json() : Json(archived_sum)},
                {"configs", shown},
-               {"partitions", partitions}},
+               {"partitions", partitions},
+               {"findings", found}},
               "topic   " + request.name);
   if (!report.json()) {
     if (quorum)
@@ -252,6 +258,7 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
     report.line("");
     report.list(partitions, {"partition", "leader", "replicas", "in_sync", "lag", "start_offset",
                              "end_offset"});
+    for (const Finding& one : findings) print_finding(report, one);
   }
   if (!ranges) return ranges.error();
   if (!configs) return configs.error();
@@ -262,11 +269,12 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
 Result<void> describe_topics(const Client& client, const TopicRequest& request, Report& report) {
   const auto names = request.selection.resolve(client);
   if (!names) return names.error();
+  const TopicFindings diagnosis = findings_of_topics(client.connection(), *names);
   PartitionOffsets ends;
   for (const std::string& name : *names) {
     if (name != names->front() && !report.json()) report.line("");
-    VARVE_CLI_TRY(
-        describe_topic(client, {.name = name, .all_configs = request.all_configs}, report, ends));
+    VARVE_CLI_TRY(describe_topic(client, {.name = name, .all_configs = request.all_configs}, report,
+                                 diagnosis, ends));
   }
   report.flush();
   warn_of_open_transactions(client.connection(), ends);

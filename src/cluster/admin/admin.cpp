@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/node/cluster_node.hpp"
+#include "cluster/planning/disk_verdict.hpp"
 #include "cluster/planning/stop_check.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -32,6 +33,23 @@ struct Admin::Impl {
   Result<void> submit(Command command) const {
     VARVE_TRY(ask(message::Submit{std::move(command)}));
     return {};
+  }
+
+  // What a release before 0.4 knows of the nodes. One before 0.3 has only the description.
+  Result<std::map<NodeId, NodeReport>> last_reports() const {
+    VARVE_TRY_ASSIGN(const ClusterDescription all, ask(message::Describe{}));
+    const auto conditions = ask(message::ListHealth{});
+    if (!conditions && conditions.error() != stream::Errc::invalid_request)
+      return conditions.error();
+    std::map<NodeId, NodeReport> reports;
+    for (const auto& [node, condition] : conditions.value_or(NodeConditions()))
+      reports[node].condition = condition;
+    for (const NodeDescription& node : all.nodes) {
+      NodeReport& report = reports[node.id];
+      report.serves = node.alive;
+      if (node.alive && node.disk_full) report.condition = full_disk_condition();
+    }
+    return reports;
   }
 
   std::string address{};
@@ -75,12 +93,17 @@ Result<std::vector<NodeHealth>> Admin::health() const {
 }
 
 Result<StopCheck> Admin::check_stop(std::int32_t node) const {
-  VARVE_TRY_ASSIGN(const ClusterDescription all, impl_->ask(message::Describe{}));
-  if (std::ranges::find(all.nodes, node, &NodeDescription::id) == all.nodes.end())
-    return Error(stream::Errc::broker_id_not_registered,
-                 "there is no node " + std::to_string(node));
+  VARVE_TRY_ASSIGN(StopExplanation explained, explain_stop(node));
+  return std::move(explained.check);
+}
+
+Result<StopExplanation> Admin::explain_stop(std::int32_t node) const {
+  auto explained = impl_->ask(message::CheckStop{node});
+  if (explained || explained.error() != stream::Errc::invalid_request) return explained;
+  VARVE_TRY_ASSIGN(const auto reports, impl_->last_reports());
+  if (!reports.contains(node)) return no_such_node(node).error();
   VARVE_TRY_ASSIGN(auto described, partitions());
-  return check_stop_of(node, std::move(described));
+  return explain_stop_of(node, std::move(described), reports);
 }
 
 Result<void> Admin::decommission_node(std::int32_t node) const {

@@ -14,6 +14,7 @@
 #include "cluster/node/detours.hpp"
 #include "cluster/node/disk_watch.hpp"
 #include "cluster/node/gossip.hpp"
+#include "cluster/node/health/examiner.hpp"
 #include "cluster/node/health_watch.hpp"
 #include "cluster/node/metadata_replica.hpp"
 #include "cluster/node/move_throttle.hpp"
@@ -133,6 +134,10 @@ class Agent {
               const Respond<KeyComparison>& done);
   void handle(const std::string& from, const message::ListHealth& list,
               const Respond<NodeConditions>& done);
+  void handle(const std::string& from, const message::AskReport& ask,
+              const Respond<NodeReport>& done);
+  void handle(const std::string& from, const message::CheckStop& check,
+              const Respond<StopExplanation>& done);
   void handle(const std::string& from, const message::AskStart& ask,
               const Respond<StartState>& done);
   void handle(const std::string& from, const message::FindCuts& find, const Respond<LogCuts>& done);
@@ -160,7 +165,8 @@ class Agent {
   Admission admission_;
   DiskWatch disk_;
   ClockWatch clock_{core_};
-  HealthWatch health_{core_, gossip_, views_, clock_};
+  HealthWatch health_{core_, gossip_, views_, clock_, disk_, replicas_};
+  Examiner examiner_{core_, gossip_, disk_, health_};
 
   std::atomic<std::uint64_t> values_revision_{0};
   std::once_flag handed_over_;

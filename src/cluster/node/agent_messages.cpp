@@ -35,7 +35,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   const Message& kind = envelope.message;
   if (kind.holds<Hello, AskRelease, AskRelocation>()) return {};
   const bool for_operators =
-      kind.holds<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth>();
+      kind.holds<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth, CheckStop>();
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
   if (kind.holds<CompareKeys>()) return {};
@@ -48,7 +48,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
     admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
       (!core_.ready && !is_report &&
-       !kind.holds<Execute, Discard, AskRoster, IsGuarding, ListHealth>())) {
+       !kind.holds<Execute, Discard, AskRoster, IsGuarding, ListHealth, AskReport>())) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
@@ -253,6 +253,17 @@ void Agent::handle(const std::string& /*from*/, const message::ListHealth& list,
   NodeConditions all;
   for (const auto& [id, node] : core_.metadata->nodes()) all.push_back({id, gossip_.condition(id)});
   done({{}, std::move(all)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::AskReport& ask,
+                   const Respond<NodeReport>& done) {
+  if (!ask.examine) return done({{}, {gossip_.condition(core_.self())}});
+  examiner_.examine([done](NodeReport report) { done({{}, std::move(report)}); });
+}
+
+void Agent::handle(const std::string& /*from*/, const message::CheckStop& check,
+                   const Respond<StopExplanation>& done) {
+  examiner_.check_stop(check.node, done);
 }
 
 void Agent::handle(const std::string& /*from*/, const message::IsConfirmed& /*ask*/,

@@ -1,6 +1,7 @@
 // The cluster as operators see it.
 
 #include "cluster/node/views.hpp"
+#include "cluster/planning/stop_check.hpp"
 #include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::cluster {
@@ -43,6 +44,26 @@ NodeIds in_sync_nodes(const Gossip& gossip, const GroupId& group, const Assignme
     return !contains(hint->report.in_sync, node) || !gossip.is_alive(node);
   });
   return nodes;
+}
+
+// The cluster's own logs may use a full disk's reserve.
+bool lacks_quorum(const NodeCore& core, const Gossip& gossip, const GroupId& group,
+                  const NodeIds& in_sync) {
+  const Assignment& assignment = *core.metadata->assignment(group);
+  const auto stores = [&](NodeId node) {
+    return contains(in_sync, node) && (group.is_internal() || !gossip.is_full(node));
+  };
+  if (gossip.leader(group) == nullptr) return false;
+  if (assignment.replicas.size() >= assignment.write_quorum &&
+      std::ranges::all_of(assignment.replicas, stores))
+    return false;
+  // A move needs either its old or its new members, and the old write quorum is not known.
+  if (assignment.moving) {
+    const bool keeps_quorum = assignment.previous_factor >= assignment.factor;
+    return std::ranges::count_if(in_sync, stores) < (keeps_quorum ? assignment.write_quorum : 1);
+  }
+  return !has_quorums(describe_group(core, gossip, group, assignment),
+                      [&](const ReplicaDescription& one) { return stores(one.node); });
 }
 
 ClusterDescription describe_cluster(const NodeCore& core, const Gossip& gossip) {

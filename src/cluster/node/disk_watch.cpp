@@ -4,8 +4,9 @@
 #include <atomic>
 #include <utility>
 
-#include "cluster/node/sync_probe.hpp"
 #include "stream/base/disk_budget.hpp"
+#include "stream/base/disk_probe.hpp"
+#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -14,7 +15,7 @@ namespace {
 constexpr std::uint64_t probe_bytes = 5u << 20;  // more than releasing the reserve frees
 
 Result<void> allocate_probe(stream::Volume& volume) {
-  VARVE_TRY_ASSIGN(const auto storage, volume.open(probe_folder, true));
+  VARVE_TRY_ASSIGN(const auto storage, volume.open(stream::probe_folder, true));
   VARVE_TRY_ASSIGN(const auto file, storage->open("space", OpenMode::create));
   auto allocated = file->allocate(probe_bytes);
   (void)storage->remove("space");
@@ -41,6 +42,12 @@ class DiskWatch::Listener final : public Logger {
   const std::shared_ptr<Logger> next_;
 };
 
+struct DiskWatch::Test {
+  bool writes = false;
+  Result<void> written{};
+  Micros took{0};
+};
+
 DiskWatch::DiskWatch(NodeCore& core, stream::Task on_change)
     : core_(core),
       on_change_(std::move(on_change)),
@@ -55,38 +62,91 @@ void DiskWatch::tick(const Gossip& gossip) {
     if (id != core_.self() && gossip.is_full(id) && !gossip.is_down(id))
       full_nodes.insert(node.address);
   budget.set_full_nodes(std::move(full_nodes));
+  note_space();
 
+  if (waiting_) *waiting_ += core_.tick();
+  const bool is_due = Clock::now() >= due_;
+  if (is_due) list_kept_copies();
+  const bool has_failed =
+      core_.broker.counters.storage_errors + listener_->shortages != errors_ && !core_.disk_full;
+  if (!waiting_ && (is_due || has_failed)) begin_test();
+}
+
+void DiskWatch::test_now(Done<Result<void>> done) {
+  constexpr std::size_t waiters_max = 64;  // those of a hung disk have long given up
+  if (waiters_.size() == waiters_max) waiters_.erase(waiters_.begin());
+  waiters_.push_back(std::move(done));
+  if (!waiting_) begin_test();
+}
+
+void DiskWatch::begin_test() {
+  waiting_ = Micros(0);
+  due_ = Clock::now() + std::chrono::seconds(1) - core_.tick() / 2;
   const std::uint64_t errors = core_.broker.counters.storage_errors + listener_->shortages;
-  const bool has_failed = errors != errors_ && !core_.disk_full;
-  const bool is_urgent = has_failed || budget.is_full() != over_budget_;
-  if (checking_ || (!is_urgent && Clock::now() - checked_ < std::chrono::seconds(1))) return;
-  over_budget_ = budget.is_full();
-  errors_ = errors;
-  checking_ = true;
+  const bool has_failed = std::exchange(errors_, errors) != errors && !core_.disk_full;
+  // The test must not take the reserve.
+  const bool suspect = (has_failed || out_of_space_) && core_.broker.disk->admits(probe_bytes);
+  // A node that is refused leaves its directory empty.
+  const auto test = std::make_shared<Test>(Test{.writes = core_.identity.is_member()});
+  const auto run = [this, test, suspect] {
+    const Clock::time_point began = Clock::now();
+    if (test->writes) test->written = stream::write_disk_probe(*core_.broker.volume);
+    test->took = std::chrono::duration_cast<Micros>(Clock::now() - began);
+    return check_space(suspect);
+  };
+  core_.on_disk(
+      run, [this, test, waiters = std::exchange(waiters_, {})](const Result<void>& space) {
+        waited_ = std::min(test->took, std::exchange(waiting_, std::nullopt).value_or(test->took));
+        if (test->writes) note_sync(*test);
+        out_of_space_ = !space && space.error() == varve::Errc::no_space;
+        note_space();
+        for (const auto& done : waiters) done(test->written);
+        if (!waiters_.empty() && !waiting_) begin_test();
+      });
+}
+
+void DiskWatch::note_sync(const Test& test) {
+  constexpr std::size_t samples_max = 5;
+  const bool has_failed = !test.written && !detail::is_transient(test.written.error());
+  failure_.reset();
+  if (std::exchange(last_has_failed_, has_failed) && has_failed) failure_ = test.written.error();
+  if (!test.written) return;
+  samples_.push_back(test.took);
+  if (samples_.size() > samples_max) samples_.pop_front();
+}
+
+DiskReading DiskWatch::reading() const {
+  std::vector<Micros> sorted(samples_.begin(), samples_.end());
+  std::ranges::sort(sorted);
+  return {sorted.empty() ? Micros(0) : sorted[(sorted.size() - 1) / 2],
+          std::max(waited_, waiting_.value_or(Micros(0)))};
+}
+
+void DiskWatch::note_space() {
+  const bool full = out_of_space_ || core_.broker.disk->is_full();
+  if (std::exchange(core_.disk_full, full) == full) return;
+  core_.broker.log(full ? LogLevel::error : LogLevel::info,
+                   full ? "node_disk_full" : "node_disk_available",
+                   {{"directory", core_.broker.volume->describe()}});
+  on_change_();
+}
+
+// Apart from the test, because it waits while a replica is being set aside.
+void DiskWatch::list_kept_copies() {
+  if (std::exchange(is_listing_, true)) return;
   const auto kept = std::make_shared<std::vector<std::string>>(core_.kept_copies);
-  const auto use = [this, kept](const Result<void>& result) {
-    checking_ = false;
-    checked_ = Clock::now();
-    if (std::exchange(core_.kept_copies, *kept) != *kept) on_change_();
-    out_of_space_ = !result && result.error() == varve::Errc::no_space;
-    const bool full = out_of_space_ || over_budget_;
-    if (std::exchange(core_.disk_full, full) == full) return;
-    core_.broker.log(full ? LogLevel::error : LogLevel::info,
-                     full ? "node_disk_full" : "node_disk_available",
-                     {{"directory", core_.broker.volume->describe()}});
-    on_change_();
-  };
-  // The probe must not take the reserve.
-  const bool suspect = (has_failed || out_of_space_) && budget.admits(probe_bytes);
-  const auto look = [this, kept, suspect] {
+  const auto list = [this, kept] {
     *kept = core_.kept.list();
-    return check(suspect);
+    return Result<void>();
   };
-  core_.on_disk(look, use);
+  core_.on_disk(list, [this, kept](const Result<void>&) {
+    is_listing_ = false;
+    if (std::exchange(core_.kept_copies, *kept) != *kept) on_change_();
+  });
 }
 
 // The free space does not show quotas, so after an error this allocates a file to find out.
-Result<void> DiskWatch::check(bool suspect) const {
+Result<void> DiskWatch::check_space(bool suspect) const {
   stream::Volume& volume = *core_.broker.volume;
   VARVE_TRY_ASSIGN(const auto storage, volume.open(stream::node_folder, false));
   Result<void> result;

@@ -1,12 +1,16 @@
-// DiskWatch: notices that this node's disk is full, that it has space again, and which copies of
-// replicas are kept on it.
+// DiskWatch: tests this node's disk once a second, so that an idle node knows it too: how long a sync
+// takes, whether it fails, and whether there is space. It also lists the kept copies of replicas.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
+#include <optional>
+#include <vector>
 
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/node_core.hpp"
+#include "cluster/planning/disk_verdict.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -19,20 +23,38 @@ class DiskWatch {
 
   // Also tells the DiskBudget which nodes are full.
   void tick(const Gossip& gossip);
+  // Calls `done` with the outcome of a write that begins after this call, unless the disk hangs.
+  void test_now(Done<Result<void>> done);
+
+  DiskReading reading() const;
+  // Set while the last two tests have failed.
+  const std::optional<Error>& failure() const { return failure_; }
 
  private:
   class Listener;
+  struct Test;
 
-  Result<void> check(bool suspect) const;
+  void begin_test();
+  Result<void> check_space(bool suspect) const;
+  void note_sync(const Test& test);
+  void note_space();
+  void list_kept_copies();
 
   NodeCore& core_;
   const stream::Task on_change_;
   const std::shared_ptr<Listener> listener_;
+  std::vector<Done<Result<void>>> waiters_;  // for the next test
+  Clock::time_point due_{};
+  bool is_listing_ = false;
+
+  std::deque<Micros> samples_;
+  std::optional<Micros> waiting_;  // counted in ticks, which leaves out a pause of the process
+  Micros waited_{0};               // for the last test
+  bool last_has_failed_ = false;
+  std::optional<Error> failure_;
+
   std::uint64_t errors_ = 0;
-  bool over_budget_ = false;
   bool out_of_space_ = false;
-  bool checking_ = false;
-  Clock::time_point checked_{};
 };
 
 }  // namespace varve::inline v0::cluster

@@ -143,7 +143,7 @@ ReportAck Gossip::receive(const message::Report& report,
           std::tie(report.ready, report.stopping, report.disk_full, report.endpoints, kept_copies);
   if (restarted) {
     peer.received = 0;
-    peer.condition = {};
+    peer.condition = unreported();
     peer.has_reported = false;
     for (auto& [group, hint] : hints_) {
       if (hint.node != report.node) continue;
@@ -229,7 +229,9 @@ NodeCondition Gossip::condition(NodeId node) const {
   const Peer* const peer = find(node);
   if (peer == nullptr || peer->down) return {Health::down, "it does not respond"};
   if (!peer->ready && !has_dead_disk(peer->condition.health))
-    return {Health::down, "it is not ready; see its log"};
+    return {.health = Health::down,
+            .reason = "it is not ready; see its log",
+            .findings = peer->condition.findings};
   return peer->condition;
 }
 
@@ -249,6 +251,11 @@ bool Gossip::is_unreachable(NodeId node) const {
 bool Gossip::restarted_within(NodeId node, Millis duration) const {
   const Peer* const peer = find(node);
   return peer != nullptr && peer->restarted && Clock::now() - *peer->restarted < duration;
+}
+
+bool Gossip::is_opening(NodeId node) const {
+  if (!is_alive(node)) return false;
+  return (node == core_.self() ? condition_ : find(node)->condition).is_opening;
 }
 
 bool Gossip::is_full(NodeId node) const {

@@ -56,6 +56,7 @@ class Gossip {
   bool is_unreachable(NodeId node) const;  // the last report to it has got no reply
   // Whether the node is known to have restarted within that time.
   bool restarted_within(NodeId node, Millis duration) const;
+  bool is_opening(NodeId node) const;  // it is alive, and has replicas left to open
   bool is_full(NodeId node) const;
   bool sheds_work(NodeId node) const;
   bool may_lead(NodeId node) const;
@@ -71,6 +72,8 @@ class Gossip {
   const Hint* leader(const GroupId& group) const;
 
  private:
+  static NodeCondition unreported() { return {Health::catching_up, "it has not told its health"}; }
+
   struct Peer {
     // What it has told this node.
     std::uint64_t boot = 0;
@@ -85,7 +88,7 @@ class Gossip {
     bool down = false;
     Endpoints endpoints{};
     std::vector<std::string> kept_copies{};
-    NodeCondition condition{};
+    NodeCondition condition = unreported();
     bool has_reported = false;  // all its groups, at least once
 
     // What this node has told it.

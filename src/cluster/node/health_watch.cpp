@@ -2,15 +2,19 @@
 
 #include <fmt/format.h>
 
+#include "stream/api/checks.hpp"
+#include "stream/health/diagnosis.hpp"
+
 namespace varve::inline v0::cluster {
 
 void HealthWatch::tick() {
   // A node that is refused leaves its directory empty.
   if (!core_.identity.is_member()) return;
-  probe_.tick();
   NodeCondition own = assess();
   own.is_behind = !has_caught_up_;
-  own.sync_us = probe_.reading().latency().count();
+  own.sync_us = disk_.reading().latency().count();
+  own.is_opening = !has_caught_up_ && replicas_.is_opening();
+  own.findings = findings_;
   clock_.describe(own);
   // Every start catches up, and a full disk has its own events.
   const bool is_quiet = own.health == Health::catching_up || own.health == Health::disk_full;
@@ -22,28 +26,67 @@ void HealthWatch::tick() {
                        {{"health", stream::to_text(own.health)}, {"reason", own.reason}});
   }
   gossip_.set_condition(core_.self(), std::move(own));
-  ask_others();
-}
 
-// Releases before 0.3 refuse the question, and count as healthy.
-void HealthWatch::ask_others() {
   const bool is_due = Clock::now() - asked_ >= std::chrono::seconds(1);
   if (is_due) {
     asked_ = Clock::now();
+    renew_findings();
     views_.touch({});  // for the measurements
   }
-  for (const auto& entry : core_.metadata->nodes()) {
-    const NodeId id = entry.first;
-    if (id == core_.self() || !gossip_.is_heard(id)) continue;
-    if ((!is_due && gossip_.condition(id).health == Health::up) || !asking_.insert(id).second)
-      continue;
-    core_.send(entry.second.address, message::ListHealth{.only_own = true}, core_.node_timeout(),
-               [this, id](const Response<NodeConditions>& reply) {
-                 asking_.erase(id);
-                 if (reply.value.size() == 1 && reply.value[0].node == id)
-                   gossip_.set_condition(id, reply.value[0].condition);
-               });
+  for (const auto& [id, node] : core_.metadata->nodes()) {
+    if (id != core_.self() && gossip_.is_heard(id) &&
+        (is_due || gossip_.condition(id).health != Health::up) && asking_.insert(id).second)
+      ask(id, node.address);
   }
+}
+
+// Not on the strand: a part that is busy must not make the node look dead.
+void HealthWatch::collect_findings(Done<stream::Findings> done) {
+  core_.executor.post([this, tell = core_.on_strand<stream::Findings>(std::move(done))] {
+    tell(stream::abridged(core_.broker.findings.collect()));
+  });
+}
+
+void HealthWatch::renew_findings() {
+  stream::Findings own;
+  if (const std::string reason = views_.status().waiting_for; !core_.ready && !reason.empty())
+    own.emplace_back(stream::checks::starting, "it is not ready: " + reason,
+                     "start a majority of the nodes, and read its log");
+  for (const auto& [id, node] : core_.metadata->nodes()) {
+    if (gossip_.is_down(id) || core_.relay.route(node.address).empty()) continue;
+    own.emplace_back(stream::checks::link_broken,
+                     fmt::format("it reaches node {} only through another node", id),
+                     "check the network between the two, and stop no other node meanwhile");
+  }
+  control_findings_.set(std::move(own));
+  if (std::exchange(is_collecting_, true)) return;
+  collect_findings([this](stream::Findings all) {
+    is_collecting_ = false;
+    findings_ = std::move(all);
+  });
+}
+
+void HealthWatch::ask(NodeId id, const std::string& address) {
+  core_.send(address, message::AskReport{}, core_.node_timeout(),
+             [this, id, address](Response<NodeReport> reply) {
+               if (reply.status.code == stream::Errc::invalid_request)
+                 return ask_older(id, address);
+               asking_.erase(id);
+               if (reply.status.ok()) gossip_.set_condition(id, std::move(reply.value.condition));
+             });
+}
+
+// Releases before 0.3 refuse this question too, and count as up.
+void HealthWatch::ask_older(NodeId id, const std::string& address) {
+  core_.send(address, message::ListHealth{.only_own = true}, core_.node_timeout(),
+             [this, id](const Response<NodeConditions>& reply) {
+               asking_.erase(id);
+               const bool has_told = reply.value.size() == 1 && reply.value[0].node == id;
+               if (!has_told && reply.status.code != stream::Errc::invalid_request) return;
+               NodeCondition condition = has_told ? reply.value[0].condition : NodeCondition();
+               condition.is_outdated = true;
+               gossip_.set_condition(id, std::move(condition));
+             });
 }
 
 NodeCondition HealthWatch::assess() {
@@ -54,22 +97,24 @@ NodeCondition HealthWatch::assess() {
   if (const bool is_out = has_dead_disk(disk.health) || contact.health != Health::up;
       is_out || !core_.ready) {
     has_caught_up_ = false;
-    absent_at_ = Clock::now();
+    advanced_at_ = Clock::now();
+    leaderless_ = SIZE_MAX;
     // The reports that it has are from before the outage.
-    if (is_out) outdated_until_ = absent_at_ + core_.node_timeout();
+    if (is_out) outdated_until_ = advanced_at_ + core_.node_timeout();
   } else if (!has_caught_up_ && Clock::now() >= outdated_until_) {
     has_caught_up_ = is_in_sync();
   }
   if (has_dead_disk(disk.health)) return disk;
   if (contact.health != Health::up) return contact;
-  if (core_.disk_full) return {Health::disk_full, "its disk is full; delete records or add space"};
+  if (core_.disk_full) return full_disk_condition();
   if (disk.health != Health::up || has_caught_up_) return disk;
+  if (replicas_.is_opening()) return {Health::catching_up, "it is opening its replicas"};
   return {Health::catching_up,
           "its replicas are copying what they have missed; see `varve partition list`"};
 }
 
 NodeCondition HealthWatch::assess_disk() {
-  const DiskReading own = probe_.reading();
+  const DiskReading own = disk_.reading();
   std::vector<Micros> all{own.latency()};
   for (const auto& [id, node] : core_.metadata->nodes())
     if (const Micros other(gossip_.condition(id).sync_us);
@@ -78,7 +123,7 @@ NodeCondition HealthWatch::assess_disk() {
   const Micros majority = majority_latency(std::move(all));
   const Health verdict = judge_disk(own, majority, is_slow_);
   is_slow_ = slow_.lasts(verdict != Health::up, core_.tick(), std::chrono::seconds(4));
-  if (const auto& failure = probe_.failure())
+  if (const auto& failure = disk_.failure())
     return {Health::disk_failed,
             fmt::format("it cannot write to its disk: {}; repair or replace the disk",
                         failure->code().message())};
@@ -121,7 +166,7 @@ NodeCondition HealthWatch::assess_service() {
     if (has_leader || group.is_internal()) return;
     has_leader = gossip_.leader(group) != nullptr;
     const auto running = std::ranges::count_if(assignment.replicas, [&](NodeId id) {
-      return assignment.votes(id) && gossip_.is_alive(id);
+      return assignment.votes(id) && gossip_.is_alive(id) && !gossip_.is_opening(id);
     });
     is_stuck = is_stuck || (assignment.founders.empty() && 2 * running > assignment.voters);
   });
@@ -133,22 +178,31 @@ NodeCondition HealthWatch::assess_service() {
           "from snapshots, restore them again and start them with a new broker.restore_name"};
 }
 
-bool HealthWatch::is_in_sync() const {
+// A group that stays without a leader has nothing to copy from. It is waited for only while its
+// replicas are being opened, or other groups are getting their leaders.
+bool HealthWatch::is_in_sync() {
   bool in_sync = std::ranges::all_of(core_.metadata->nodes(), [this](const auto& node) {
     return gossip_.has_all_reports(node.first);
   });
-  // A group that stays without a leader has nothing to copy from.
-  const bool expects_leaders = Clock::now() - absent_at_ < 2 * core_.node_timeout();
+  std::size_t leaderless = 0;
+  bool is_opening = false;
   core_.metadata->for_each_group([&](const GroupId& group, const Assignment& assignment) {
     const NodeId self = core_.self();
     if (!contains(assignment.replicas, self) ||
         (assignment.moving && !contains(assignment.previous, self)))
       return;
-    const Gossip::Hint* const leader = gossip_.leader(group);
-    if (leader != nullptr ? !contains(leader->report.in_sync, self) : expects_leaders)
-      in_sync = false;
+    if (const Gossip::Hint* const leader = gossip_.leader(group)) {
+      in_sync = in_sync && contains(leader->report.in_sync, self);
+      return;
+    }
+    ++leaderless;
+    is_opening = is_opening || std::ranges::any_of(assignment.replicas, [this](NodeId id) {
+                   return gossip_.is_opening(id);
+                 });
   });
-  return in_sync;
+  if (is_opening || leaderless < leaderless_) advanced_at_ = Clock::now();
+  leaderless_ = std::min(leaderless_, leaderless);
+  return in_sync && (leaderless == 0 || Clock::now() - advanced_at_ >= 2 * core_.node_timeout());
 }
 
 }  // namespace varve::inline v0::cluster

@@ -1,22 +1,31 @@
-// HealthWatch: decides this node's health, and asks the other nodes for theirs.
+// HealthWatch: decides this node's health, and exchanges it and the findings with the other nodes.
 #pragma once
 
 #include <optional>
 #include <set>
 
 #include "cluster/node/clock_watch.hpp"
+#include "cluster/node/disk_watch.hpp"
 #include "cluster/node/gossip.hpp"
-#include "cluster/node/sync_probe.hpp"
+#include "cluster/node/replicas.hpp"
 #include "cluster/node/views.hpp"
 
 namespace varve::inline v0::cluster {
 
 class HealthWatch {
  public:
-  HealthWatch(NodeCore& core, Gossip& gossip, Views& views, const ClockWatch& clock)
-      : core_(core), gossip_(gossip), views_(views), clock_(clock) {}
+  HealthWatch(NodeCore& core, Gossip& gossip, Views& views, const ClockWatch& clock,
+              const DiskWatch& disk, const Replicas& replicas)
+      : core_(core),
+        gossip_(gossip),
+        views_(views),
+        clock_(clock),
+        disk_(disk),
+        replicas_(replicas) {}
 
   void tick();
+  // Calls `done` with the findings of this node's parts, as they are sent to the others.
+  void collect_findings(Done<stream::Findings> done);
 
  private:
   // A finding counts only once it has lasted, because the nodes measure at different moments.
@@ -28,18 +37,24 @@ class HealthWatch {
     }
   };
 
-  void ask_others();
+  void renew_findings();
+  void ask(NodeId id, const std::string& address);
+  void ask_older(NodeId id, const std::string& address);
   NodeCondition assess();
   NodeCondition assess_disk();
   NodeCondition assess_contact();
   NodeCondition assess_service();
-  bool is_in_sync() const;
+  bool is_in_sync();
 
   NodeCore& core_;
   Gossip& gossip_;
   Views& views_;
   const ClockWatch& clock_;
-  SyncProbe probe_{core_};
+  const DiskWatch& disk_;
+  const Replicas& replicas_;
+  stream::FindingSlot control_findings_{core_.broker.findings};
+  stream::Findings findings_;  // of all parts, as last collected
+  bool is_collecting_ = false;
   std::set<NodeId> asking_;
   Clock::time_point asked_{};
   Suspicion slow_;
@@ -48,7 +63,9 @@ class HealthWatch {
   bool is_slow_ = false;
   // Until the next outage: a new topic or a burst must not make every node unready.
   bool has_caught_up_ = false;
-  Clock::time_point absent_at_ = Clock::now();
+  // When it last came closer to that, and the fewest groups without a leader so far.
+  Clock::time_point advanced_at_ = Clock::now();
+  std::size_t leaderless_ = SIZE_MAX;
   Clock::time_point outdated_until_{};
   Health logged_ = Health::up;
 };

@@ -41,6 +41,13 @@ class Replicas {
   // For the strand.
   void reconcile(const GroupId& group);
   void reconcile_all();
+  // Whether a replica that has not failed is being opened, or waits for its turn.
+  bool is_opening() const {
+    return std::ranges::any_of(slots_, [this](const auto& one) {
+      const Slot& slot = one.second;
+      return !slot.open && !slot.warned && (slot.busy || due_.contains(one.first));
+    });
+  }
   // Call it when a replica knows its members.
   void note_begun(const GroupId& group);
   // Retires the replica's files, and opens it again, empty.

@@ -46,6 +46,9 @@ stream::ClusterViewPtr Views::make_view() const {
                           gossip_.condition(id)});
   }
   view.elections = core_.elections;
+  for (const GroupId& group : {coordinator_group, metadata_group})
+    if (core_.metadata->assignment(group) != nullptr)
+      view.own_logs.push_back({core_.metadata->name_of(group).topic, {}, {make_partition(group)}});
   return std::make_shared<const stream::ClusterView>(std::move(view));
 }
 
@@ -68,6 +71,7 @@ stream::PartitionMetadata Views::make_partition(const GroupId& group) const {
                                    ? std::min(assignment.factor, assignment.previous_factor)
                                    : assignment.factor;
   partition.under_replicated = partition.in_sync.size() < wanted;
+  partition.lacks_quorum = lacks_quorum(core_, gossip_, group, partition.in_sync);
   return partition;
 }
 

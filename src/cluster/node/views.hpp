@@ -74,5 +74,8 @@ stream::MetadataQuorum describe_metadata_quorum(const NodeCore& core, const Repl
 
 // The nodes that are in sync as last reported, and are still up.
 NodeIds in_sync_nodes(const Gossip& gossip, const GroupId& group, const Assignment& assignment);
+// See stream::PartitionMetadata. `in_sync` is the result of in_sync_nodes().
+bool lacks_quorum(const NodeCore& core, const Gossip& gossip, const GroupId& group,
+                  const NodeIds& in_sync);
 
 }  // namespace varve::inline v0::cluster

@@ -18,6 +18,10 @@ struct DiskReading {
   Micros latency() const { return std::max(sync, waiting); }
 };
 
+inline stream::NodeCondition full_disk_condition() {
+  return {stream::Health::disk_full, "its disk is full; delete records or add space"};
+}
+
 // The latency within which a majority of the nodes syncs. `all` is not empty.
 inline Micros majority_latency(std::vector<Micros> all) {
   std::ranges::sort(all);

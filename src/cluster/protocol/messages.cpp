@@ -76,6 +76,8 @@ void fields(auto& io, message::AskRoster& v) {
 }
 void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
 void fields(auto& io, message::ListHealth& v) { io(v.only_own); }
+void fields(auto& io, message::AskReport& v) { io(v.examine); }
+void fields(auto& io, message::CheckStop& v) { io(v.node); }
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
@@ -90,6 +92,14 @@ void fields(auto& io, Greeting& v) {
 }
 void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.may_lack_entries); }
 void fields(auto& io, ConditionOfNode& v) { io(v.node, v.condition); }
+void fields(auto& io, stream::Finding& v) {
+  io(v.check);
+  small_enum(io, v.severity, stream::Severity::error);
+  io(v.cause, v.remedy, v.scope.topic, v.scope.partition, v.scope.group);
+}
+void fields(auto& io, NodeReport& v) {
+  io(v.condition, v.condition.is_opening, v.condition.findings, v.serves, v.unreached);
+}
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, KeyComparison& v) { io(v.objection, v.sample); }
 void fields(auto& io, Release& v) { io(v.level); }
@@ -112,6 +122,7 @@ void fields(auto& io, cluster::PartitionDescription& v) {
   io(v.topic, v.partition, v.leader, v.leader_epoch, v.replication_factor, v.write_quorum, v.moving,
      v.replicas);
 }
+void fields(auto& io, StopExplanation& v) { io(v.check.blocking, v.check.unprotected, v.causes); }
 void fields(auto& io, PartitionRecovery& v) { io(v.topic, v.partition, v.survivor); }
 
 }  // namespace varve::inline v0::cluster::encoding
@@ -191,6 +202,8 @@ VARVE_RESPONSE(std::string);
 VARVE_RESPONSE(Greeting);
 VARVE_RESPONSE(KeyComparison);
 VARVE_RESPONSE(NodeConditions);
+VARVE_RESPONSE(NodeReport);
+VARVE_RESPONSE(StopExplanation);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
 VARVE_RESPONSE(Roster);

@@ -150,6 +150,14 @@ struct ConditionOfNode {
 };
 using NodeConditions = std::vector<ConditionOfNode>;
 
+// All that a node knows of its own state.
+struct NodeReport {
+  NodeCondition condition{};  // with the members that ListHealth leaves out
+  // These two are set only by an examination.
+  bool serves = false;  // it is ready, and is not stopping
+  NodeIds unreached{};  // over the direct link
+};
+
 struct Release {
   std::uint32_t level = 0;  // the latest protocol level that the node supports
 };
@@ -261,18 +269,28 @@ struct ListHealth {
   using Response = NodeConditions;
   bool only_own = false;
 };
+// Release 0.3 refuses the messages from here on.
+struct AskReport {
+  using Response = NodeReport;
+  bool examine = false;  // first test the disk and the links
+};
+struct CheckStop {
+  using Response = StopExplanation;
+  NodeId node = -1;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
 struct Message
-    : common::OneOf<
-          message::Hello, message::Execute, message::Submit, message::Report, message::Discard,
-          message::Elect, message::FetchProducers, message::Probe, message::Describe,
-          message::ListPartitions, message::Recover, message::AskRelease, message::IsAwaited,
-          message::AskRoster, message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
-          message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
-          message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts> {
+    : common::OneOf<message::Hello, message::Execute, message::Submit, message::Report,
+                    message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                    message::Describe, message::ListPartitions, message::Recover,
+                    message::AskRelease, message::IsAwaited, message::AskRoster,
+                    message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
+                    message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
+                    message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts,
+                    message::AskReport, message::CheckStop> {
   using OneOf::OneOf;
 };
 

@@ -2,6 +2,7 @@
 import { request } from './api.js';
 import { badge, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
 import { count } from './format.js';
+import { findingsPanel } from './outage.js';
 
 /**
  * @typedef {import('./api.js').Cluster} Cluster
@@ -52,7 +53,7 @@ const nodeTable = (cluster) => table(cluster.nodes, [
 
 /** @param {{partitions: UnsettledPartition[], total: number}} reply */
 function unsettledTable({ partitions, total }) {
-  if (!total) return notice('All partitions are healthy', 'Each has a leader and all its replicas in sync.');
+  if (!total) return notice('All partitions are replicated', 'Each has a leader and all its replicas in sync.');
   return h('div', {}, table(partitions, [
     { title: 'Topic', cell: (row) => link('topics', row.topic) },
     { title: 'Partition', cell: (row) => `${row.partition}` },
@@ -84,10 +85,6 @@ export function clusterPage(signal) {
       return;
     }
     show(content, stack(
-      cluster.controller === null
-        ? h('div', { class: 'alert', role: 'alert' }, 'This node knows no controller, so this page may be out of date.') : '',
-      ...cluster.nodes.filter((node) => node.health_reason && node.health !== 'down').map((node) =>
-        h('div', { class: 'alert' }, `Node ${node.id}: ${node.health_reason}.`)),
       stats({
         'Nodes up': `${cluster.nodes.filter((node) => node.alive).length} of ${cluster.nodes.length}`,
         Partitions: count(cluster.partition_count),
@@ -96,7 +93,7 @@ export function clusterPage(signal) {
         Moving: count(cluster.partitions_moving),
       }),
       card('Nodes', nodeTable(cluster)),
-      card('Under-replicated, leaderless and moving partitions', unsettledTable(unsettled))));
+      card('Under-replicated, unwritable, leaderless and moving partitions', unsettledTable(unsettled))));
   });
-  return stack(heading('Cluster'), status, content);
+  return stack(heading('Cluster'), findingsPanel(signal), status, content);
 }

@@ -4,7 +4,7 @@ import { createTopic } from './dialogs.js';
 import { button, card, errorBox, h, heading, loading, notice, poll, show, stack, stats } from './dom.js';
 import { count, size } from './format.js';
 import { groupTable } from './groups.js';
-import { outageReport } from './outage.js';
+import { affectedTopics, findingsPanel } from './outage.js';
 import { Throughput } from './throughput.js';
 import { topicTable } from './topics.js';
 
@@ -31,8 +31,7 @@ export function overviewPage(signal) {
   };
 
   poll(signal, () => request('v1/cluster', { signal }).then((cluster) => {
-    const report = outageReport(cluster);
-    if (report) show(outage, report);
+    if (cluster.affected_topic_count) show(outage, affectedTopics(cluster));
     else outage.replaceChildren();
     if (cluster.coordinator === null) groupsUnavailable('The cluster has no coordinator.');
     footnote.replaceChildren();
@@ -67,5 +66,5 @@ export function overviewPage(signal) {
   }, (error) => groupsUnavailable(error.message)));
 
   return stack(heading('Overview', button('Create topic', createTopic, 'primary')),
-    outage, totals, charts, h('div', { class: 'charts' }, largest, slowest), footnote);
+    findingsPanel(signal), outage, totals, charts, h('div', { class: 'charts' }, largest, slowest), footnote);
 }

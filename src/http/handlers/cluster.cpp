@@ -7,7 +7,7 @@
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "stream/client/cluster_health.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/health/diagnosis.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -16,18 +16,6 @@ constexpr std::size_t replica_list_max = 1000;
 constexpr std::size_t affected_topics_max = 100;
 
 Json node_or_null(std::int32_t node) { return node < 0 ? Json(nullptr) : Json(node); }
-
-// A single node is described as a cluster of one.
-stream::ClusterView view_of(const stream::Service& service) {
-  if (const stream::ClusterViewPtr view = service.catalog().cluster()) return *view;
-  stream::ClusterView alone;
-  alone.ready = true;
-  alone.self = alone.controller = alone.coordinator = stream::single_node_id;
-  stream::NodeInfo& node = alone.nodes.emplace_back();
-  node.id = stream::single_node_id;
-  node.alive = true;
-  return alone;
-}
 
 Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
   Json endpoints = Json::object();
@@ -50,7 +38,6 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
 // Each partition counts once, under its worst fault.
 struct AffectedTopic {
   stream::TopicPtr topic{};
-  std::size_t write_quorum = 0;
   std::size_t leaderless = 0;
   std::size_t below_quorum = 0;
   std::size_t degraded = 0;
@@ -61,17 +48,17 @@ std::vector<AffectedTopic> affected_topics(const Exchange& exchange,
                                            const stream::ClusterHealth& health) {
   std::vector<AffectedTopic> all;
   for (const stream::UnsettledPartition& one : health.unsettled) {
-    if (!one.placement.under_replicated && one.placement.leader >= 0) continue;
+    if (!stream::is_impaired(one.placement)) continue;
     if (all.empty() || all.back().topic->name != one.id.topic) {
       const stream::TopicPtr topic = exchange.catalog().topic(one.id.topic);
       if (!topic || !exchange.caller.allows(Operation::describe, ResourceType::topic, topic->name))
         continue;
-      all.push_back({topic, stream::describe_replication(exchange.service(), *topic).write_quorum});
+      all.push_back({topic});
     }
     AffectedTopic& affected = all.back();
     if (one.placement.leader < 0) {
       ++affected.leaderless;
-    } else if (one.placement.in_sync.size() < affected.write_quorum) {
+    } else if (one.placement.lacks_quorum) {
       ++affected.below_quorum;
     } else {
       ++affected.degraded;
@@ -136,7 +123,7 @@ stream::Done<stream::Status> respond_when_stored(Exchange& exchange, unsigned st
 
 void get_cluster(Exchange& exchange) {
   exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
-  const stream::ClusterView view = view_of(exchange.service());
+  const stream::ClusterView view = stream::describe_nodes(exchange.service());
   stream::ClusterHealth health = stream::summarize_cluster(exchange.service());
   const std::vector<AffectedTopic> affected = affected_topics(exchange, health);
   Json nodes = Json::array();

@@ -10,6 +10,7 @@ void get_console(Exchange& exchange);
 void get_console_file(Exchange& exchange);
 void get_openapi(Exchange& exchange);
 void get_health(Exchange& exchange);
+void list_findings(Exchange& exchange);
 void get_readiness(Exchange& exchange);
 void get_metrics(Exchange& exchange);
 void get_broker(Exchange& exchange);

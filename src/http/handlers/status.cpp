@@ -1,8 +1,9 @@
-// The console's files, probes, metrics and the broker's identity.
+// The console's files, probes, findings, metrics and the broker's identity.
 #include <nlohmann/json.hpp>
 
 #include "http/assets.hpp"
 #include "http/handlers/handlers.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::http {
@@ -12,6 +13,18 @@ void send_asset(Exchange& exchange, const std::string& path) {
   const auto asset = find_asset(path);
   if (!asset) throw Failure(404, "unknown_route", "there is no file " + in_quotes(path));
   exchange.respond(Response{200, std::string(asset->content), asset->content_type});
+}
+
+Json finding_json(const stream::Finding& finding) {
+  Json json = {{"severity", std::string(stream::to_text(finding.severity))},
+               {"check", finding.check},
+               {"problem", finding.cause},
+               {"remedy", finding.remedy}};
+  if (finding.node >= 0) json["node"] = finding.node;
+  if (!finding.scope.topic.empty()) json["topic"] = finding.scope.topic;
+  if (finding.scope.partition >= 0) json["partition"] = finding.scope.partition;
+  if (!finding.scope.group.empty()) json["group"] = finding.scope.group;
+  return json;
 }
 
 }  // namespace
@@ -26,22 +39,24 @@ void get_openapi(Exchange& exchange) { send_asset(exchange, "openapi.json"); }
 
 void get_health(Exchange& exchange) { exchange.respond(200, {{"status", "ok"}}); }
 
-// An offline partition does not count: the others must stay reachable.
 void get_readiness(Exchange& exchange) {
-  if (exchange.context().stopping || exchange.service().is_closed())
-    throw Failure(503, "broker_not_available", "the broker is stopping");
-  if (!exchange.has_metadata())
-    throw Failure(503, "broker_not_available", "this node has not joined its cluster yet");
-  if (exchange.catalog().is_declaring())
-    throw Failure(503, "broker_not_available", stream::still_declaring().message);
-  // The reason is left out, because the probe needs no login.
-  const auto cluster = exchange.catalog().cluster();
-  if (const auto own = cluster ? cluster->own_condition() : stream::NodeCondition();
-      !own.passes_probes())
-    throw Failure(503, "broker_not_available",
-                  "this node's health is " + std::string(stream::to_text(own.health)) +
-                      "; see `varve node list`");
+  const std::string obstacle = exchange.context().stopping
+                                   ? "the broker is stopping"
+                                   : stream::why_not_ready(exchange.service());
+  if (!obstacle.empty()) throw Failure(503, "broker_not_available", obstacle);
   get_health(exchange);
+}
+
+// The findings name topics and groups, as the metrics do for the same permission.
+void list_findings(Exchange& exchange) {
+  exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
+  const auto respond = [&exchange](stream::Findings all) {
+    Json list = Json::array();
+    for (const stream::Finding& one : stream::abridged(std::move(all)))
+      list.push_back(finding_json(one));
+    exchange.respond(200, {{"findings", std::move(list)}});
+  };
+  stream::diagnose(exchange.service(), exchange.then<stream::Findings>(respond));
 }
 
 void get_metrics(Exchange& exchange) {

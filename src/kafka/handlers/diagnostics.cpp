@@ -1,27 +1,64 @@
 // VarveStatus, VarveHealth, VarveTransactions and VarveAbort.
+#include <set>
+
 #include "auth/transaction_access.hpp"
 #include "kafka/handlers/support.hpp"
-#include "stream/client/health_check.hpp"
+#include "stream/api/checks.hpp"
 #include "stream/client/open_transactions.hpp"
+#include "stream/health/diagnosis.hpp"
 
 namespace varve::inline v0::kafka {
+namespace {
+
+void set_findings(wire::VarveHealthResponse& response, const stream::Findings& all) {
+  for (const stream::Finding& one : all) {
+    response.findings.push_back(
+        {one.severity == stream::Severity::error, one.check, one.cause, one.remedy});
+    auto& added = response.findings.back();
+    if (one.node >= 0) added.node = one.node;
+    if (!one.scope.topic.empty()) added.topic = one.scope.topic;
+    if (one.scope.partition >= 0) added.partition = one.scope.partition;
+    if (!one.scope.group.empty()) added.group = one.scope.group;
+  }
+}
+
+stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& names) {
+  const std::set<std::string> asked(names.begin(), names.end());
+  stream::Findings all = stream::known_findings(call.service());
+  std::erase_if(all, [&](const stream::Finding& one) {
+    const stream::FindingScope& scope = one.scope;
+    return scope.topic.empty() || !asked.contains(scope.topic) ||
+           authorize_topic(call, Operation::describe, scope.topic) != Code::none ||
+           (!scope.group.empty() &&
+            authorize_group(call, Operation::describe, scope.group) != Code::none);
+  });
+  return all;
+}
+
+}  // namespace
 
 void handle(Call& call, wire::VarveStatusRequest& /*request*/,
             wire::VarveStatusResponse& response) {
   if (const auto view = call.catalog().cluster())
-    response = {view->ready, std::string(stream::outage_of(*view))};
+    response = {view->ready, stream::outage_of(*view)};
 }
 
 // The findings name topics and groups, as the metrics do for the same permission.
 void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResponse& response) {
+  if (request.topics) {
+    response.is_of_topics = true;
+    return set_findings(response, findings_of_topics(call, *request.topics));
+  }
   response.error = call.authorize_cluster(Operation::describe);
   if (response.error != Code::none) return;
-  const auto reply = [&response](const stream::HealthFindings& all) {
-    for (const stream::HealthFinding& one : all)
-      response.findings.push_back({one.is_error, one.check, one.problem, one.remedy});
+  const auto reply = [&response](stream::Findings all) {
+    // VarveStatus has it.
+    std::erase_if(all,
+                  [](const auto& one) { return one.check == stream::checks::unavailable.name; });
+    set_findings(response, stream::abridged(std::move(all)));
   };
-  if (!request.of_data) return reply(stream::check_node_health(call.service()));
-  stream::check_data_health(*call.context().routed, call.then<stream::HealthFindings>(reply));
+  if (!request.of_data) return reply(stream::known_findings(call.service()));
+  stream::probe_findings(*call.context().routed, call.then<stream::Findings>(reply));
 }
 
 void handle(Call& call, wire::VarveTransactionsRequest& /*request*/,

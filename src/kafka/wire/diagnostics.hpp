@@ -28,28 +28,38 @@ struct VarveHealthResponse {
     String check{};
     String problem{};
     String remedy{};
+    std::optional<Int32> node{};
+    std::optional<String> topic{};
+    std::optional<Int32> partition{};
+    std::optional<String> group{};
     template <class A>
     void io(A& a) {
       a(is_error), a(check), a(problem), a(remedy);
     }
+    void tags(auto visit) { visit(0, node), visit(1, topic), visit(2, partition), visit(3, group); }
   };
   Code error = Code::none;
   NullableString message{};
   Array<Finding> findings{};
+  std::optional<bool> is_of_topics{};  // release 0.3 ignores the request's topics
   template <class A>
   void io(A& a) {
     a(error), a(message), a(findings);
   }
+  void tags(auto visit) { visit(0, is_of_topics); }
 };
 
 struct VarveHealthRequest {
   static constexpr Api api{22011, "VarveHealth", 0, 0, 0};
   using Response = VarveHealthResponse;
   bool of_data = false;  // instead of the nodes; it waits for partitions and the coordinator
+  // Instead of both, what is known about these. It needs no permission on the cluster.
+  std::optional<Array<String>> topics{};
   template <class A>
   void io(A& a) {
     a(of_data);
   }
+  void tags(auto visit) { visit(0, topics); }
 };
 
 struct VarveTransactionsResponse {

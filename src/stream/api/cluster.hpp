@@ -11,6 +11,7 @@
 
 #include "stream/api/common.hpp"
 #include "stream/api/health.hpp"
+#include "stream/api/topics.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -41,9 +42,10 @@ struct ClusterView {
   bool ready = false;  // this node has joined and has the metadata
   std::int32_t self = -1;
   std::int32_t controller = -1;
-  std::int32_t coordinator = -1;  // of all groups and transactions
-  std::vector<NodeInfo> nodes{};  // ordered by id
-  std::uint64_t elections = 0;    // that this node has won since it started
+  std::int32_t coordinator = -1;          // of all groups and transactions
+  std::vector<NodeInfo> nodes{};          // ordered by id
+  std::uint64_t elections = 0;            // that this node has won since it started
+  std::vector<TopicMetadata> own_logs{};  // of the coordinator and the metadata, as topics
 
   const NodeInfo* find(std::int32_t id) const {
     const auto found = std::ranges::find(nodes, id, &NodeInfo::id);

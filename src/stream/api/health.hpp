@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "stream/api/finding.hpp"
+
 namespace varve::inline v0::stream {
 
 // Add values at the end: the number is on the wire.
@@ -46,6 +48,10 @@ struct NodeCondition {
   bool is_behind = false;      // it is catching up, whatever else `health` says; known only locally
   std::int64_t clock_ms = -1;  // its own wall clock when it reported; -1: unknown
   std::int64_t clock_skew_ms = 0;  // how far that is ahead of the cluster's time
+  // fields() leaves out the following.
+  bool is_opening = false;   // it has replicas left to open
+  bool is_outdated = false;  // its release reports no findings
+  Findings findings{};       // of its parts
 
   // A full or slow node still serves reads, and forwards writes.
   bool passes_probes() const {

@@ -94,8 +94,13 @@ class VARVE_EXPORT DirectService : public Service {
 
   virtual void disk_space(const Done<DiskSpace>& done) { done({}); }
   virtual std::string store_claim_id() const { return {}; }  // see Broker
-  // What the parts of this node report.
+
+  // For the diagnosis. What the parts of this node report:
   virtual Findings own_findings() const { return {}; }
+  // Writes and syncs a small file.
+  virtual void probe_disk(const Done<Result<void>>& done) { done({}); }
+  // `task` must not block. It is dropped if the broker closes first.
+  virtual void call_after(Millis /*delay*/, const std::function<void()>& /*task*/) {}
 
   // A client's connection counts against the node's file descriptors while the result lives, which
   // may outlast this object. A server refuses the connection that causes an excess.

@@ -29,6 +29,7 @@ struct PartitionMetadata {
   // node has no replacement.
   std::uint32_t factor = 1;
   bool under_replicated = false;  // too few are in sync; a move in itself does not cause that
+  bool lacks_quorum = false;      // it has a leader, but too few replicas can store a write
 };
 
 // Immutable; a change of the topic makes a new one.

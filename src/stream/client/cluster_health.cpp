@@ -22,8 +22,7 @@ void add_to_health(ClusterHealth& health, UnsettledPartition one) {
   ++health.partitions;
   if (placement.under_replicated) ++health.under_replicated;
   if (placement.leader < 0) ++health.leaderless;
-  if (placement.under_replicated || placement.leader < 0 || one.move)
-    health.unsettled.push_back(std::move(one));
+  if (is_impaired(placement) || one.move) health.unsettled.push_back(std::move(one));
 }
 
 }  // namespace

@@ -18,7 +18,11 @@ struct NodeLoad {
   std::uint64_t removing = 0;
 };
 
-// A partition that is under-replicated, has no leader, or is moving.
+inline bool is_impaired(const PartitionMetadata& partition) {
+  return partition.leader < 0 || partition.lacks_quorum || partition.under_replicated;
+}
+
+// A partition that is impaired or moving.
 struct UnsettledPartition {
   TopicPartition id{};
   PartitionMetadata placement{};

@@ -9,6 +9,7 @@
 #include "stream/backup/backup_server.hpp"
 #include "stream/base/broker_clock.hpp"
 #include "stream/base/context.hpp"
+#include "stream/base/timed_store.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
@@ -40,7 +41,10 @@ class VARVE_EXPORT BrokerNode {
  protected:
   // `options` are those of prepare_options().
   BrokerNode(std::shared_ptr<Volume> volume, BrokerOptions options)
-      : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {}
+      : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {
+    if (auto& store = context_.options.tier.store)
+      store = make_timed_store(store, context_.findings);
+  }
 
   // From now on, the next two functions run periodically on a worker.
   void schedule_maintenance() {

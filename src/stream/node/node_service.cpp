@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "stream/node/append_pacer.hpp"
+#include "stream/base/disk_probe.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
 #include "stream/partition/replica_selector.hpp"
@@ -59,6 +60,17 @@ void NodeService::disk_space(const Done<DiskSpace>& done) {
     if (!space) return done({});
     done({static_cast<std::int64_t>(space->capacity), static_cast<std::int64_t>(space->available)});
   });
+}
+
+void NodeService::probe_disk(const Done<Result<void>>& done) {
+  Context& context = node_.context();
+  context.executor.post_flush([&context, done] {
+    done(context.closed ? closed_status().error() : write_disk_probe(*context.volume));
+  });
+}
+
+void NodeService::call_after(Millis delay, const std::function<void()>& task) {
+  node_.context().executor.at(Clock::now() + delay, task);
 }
 
 BrokerCounters NodeService::counters() const {

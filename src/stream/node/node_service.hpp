@@ -7,6 +7,7 @@
 
 #include "stream/api/service.hpp"
 #include "stream/node/broker_node.hpp"
+#include "stream/node/node_findings.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -30,6 +31,8 @@ class VARVE_EXPORT NodeService final : public DirectService {
   TierMetrics tier_metrics() const override;
   std::string store_claim_id() const override;
   Findings own_findings() const override { return node_.context().findings.collect(); }
+  void probe_disk(const Done<Result<void>>& done) override;
+  void call_after(Millis delay, const std::function<void()>& task) override;
   Catalog& catalog() const override { return node_.catalog(); }
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
@@ -42,6 +45,8 @@ class VARVE_EXPORT NodeService final : public DirectService {
  private:
   BrokerNode& node_;
   const std::shared_ptr<AppendPacer> pacer_;  // may be null
+  FindingSource findings_{node_.context().findings,
+                          [this](Findings& all) { add_node_findings(node_, all); }};
 };
 
 }  // namespace varve::inline v0::stream

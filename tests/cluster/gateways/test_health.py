@@ -38,6 +38,10 @@ class Health(GatewayTest):
         self.assertIn("1 of the 3 voters", self.own_row()["health_reason"])
         self.assertIn("cut-off", self.refused(503, "broker_not_available", "GET", "/readyz"))
         self.assertIn(b'varve_cluster_node_health{state="cut-off"} 1', self.call("GET", "/metrics"))
+        self.assertIn(b'varve_health_findings{check="cut-off",severity="error"} 1',
+                      self.call("GET", "/metrics"))
+        self.assertLessEqual({"cut-off", "down", "unavailable"},
+                             {one["check"] for one in self.call("GET", "/v1/findings")["findings"]})
 
         host, port = self.server.addresses["kafka"].rsplit(":", 1)
         with socket.create_connection((host, int(port)), timeout=60) as client:
@@ -53,9 +57,9 @@ class Health(GatewayTest):
     def test_only_one_node_of_three_can_stop(self):
         self.assertEqual(self.can_stop(self.server, "--wait-for", "60s").returncode, 0)
         self.others[0].kill()
-        wait_until(lambda: "is needed by 2 partitions" in self.can_stop(self.server).stderr,
-                   "a refusal")
-        self.assertNotEqual(self.can_stop(self.server).returncode, 0)
+        self.assertIn("is needed by 2 partitions", self.can_stop(self.server).stderr)
+        self.assertEqual(self.can_stop(self.server).returncode, 3)
+        self.assertEqual(self.can_stop(self.server, "--detailed-exit-code").returncode, 6)
         self.assertEqual(self.can_stop(self.others[0], "--wait-for", "60s").returncode, 0)
         self.others[1].kill()
         self.await_health("no-majority")

@@ -162,23 +162,23 @@ async function outages() {
   await node.call('POST', 'v1/topics', { name: 'orders', partitions: 3 });
   await until('healthy topics', async () => !(await node.call('GET', 'v1/cluster')).affected_topic_count);
   const page = await openPage(node, null, '');
-  const alert = (text) => page.getByRole('alert').filter({ hasText: text }).waitFor();
+  const alert = (text) => page.getByRole('alert').filter({ hasText: text }).first().waitFor();
   await step('one node is down', async () => {
     await logIn(page, 'permitted');
     await third.stop();
-    await alert(`1 of 3 nodes is down: node ${third.id} (127.0.0.1:`);
+    await alert(`Node ${third.id} at 127.0.0.1:`);
     await entry(page, 'orders').getByText('3 of 3 under-replicated').waitFor();
-    await alert('Every partition has a leader');
+    await alert("Replicas are missing or behind in 3 partitions of 'orders'");
     await shot(page, 'outage-one');
   });
   await step('a majority is down', async () => {
     await second.stop();
-    await alert('There is no controller');
+    await alert('The cluster has no working majority');
     await press(page, 'Log out');
     await notRevoked(page).waitFor();
     await shot(page, 'access-not-revoked');
     await logIn(page, 'denied');
-    for (const text of ['2 of 3 nodes are down', `node ${second.id} (`, `node ${third.id} (`, 'no coordinator']) await alert(text);
+    for (const text of [`Node ${second.id} at`, `Node ${third.id} at`, "no leader for partition 0 of '(coordinator)'"]) await alert(text);
     await entry(page, 'orders').getByText('3 of 3 without a leader').waitFor();
     await shot(page, 'outage-majority');
   });

@@ -2,6 +2,15 @@ rule_files: [../../../docs/reference/alerts.yml]
 tests:
   - interval: 1m
     input_series:
+      - {series: 'varve_health_findings{job="a",check="store-hung",severity="warning"}', values: 1+0x10}
+      - {series: 'varve_health_findings{job="a",check="disk-full",severity="error"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, check) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="VarveFindings",check="store-hung"}', value: 1}
+  - interval: 1m
+    input_series:
       - {series: 'varve_group_partition_lag_records{group="g",topic="unread"}', values: 5+0x10}
       - {series: 'varve_partition_held_back_records{topic="blocked"}', values: 5+1x10}
       - {series: 'varve_partition_last_stable_offset{topic="blocked"}', values: 7+0x10}

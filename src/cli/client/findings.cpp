@@ -1,0 +1,48 @@
+#include "findings.hpp"
+
+#include <fmt/format.h>
+
+#include "diagnosis.hpp"
+#include "wire_client.hpp"
+
+namespace varve::cli {
+namespace {
+
+const char* severity_of(const Finding& finding) { return finding.is_error ? "error" : "warning"; }
+
+}  // namespace
+
+Json finding_json(const Finding& finding) {
+  Json json = {{"severity", severity_of(finding)},
+               {"check", json_of(finding.check)},
+               {"problem", json_of(finding.problem)},
+               {"remedy", json_of(finding.remedy)}};
+  if (finding.node) json["node"] = *finding.node;
+  if (finding.topic) json["topic"] = json_of(*finding.topic);
+  if (finding.partition) json["partition"] = *finding.partition;
+  if (finding.group) json["group"] = json_of(*finding.group);
+  return json;
+}
+
+void print_finding(Report& report, const Finding& finding) {
+  report.line(fmt::format("{}: {}", severity_of(finding), finding.problem));
+  report.line("  remedy: " + finding.remedy);
+}
+
+TopicFindings findings_of_topics(const Connection& connection,
+                                 const std::vector<std::string>& topics) {
+  const auto client = WireClient::connect(for_probes(connection));
+  if (!client.has_value()) return std::nullopt;
+  const auto response = (*client)->call(wire::VarveHealthRequest{.topics = topics}, 0);
+  if (!response || !response->is_of_topics) return std::nullopt;
+  std::map<std::string, Findings> all;
+  for (const Finding& one : response->findings) all[one.topic.value_or("")].push_back(one);
+  return all;
+}
+
+void add_detailed_exit(Command& command, bool& is_detailed) {
+  command.flag("--detailed-exit-code", is_detailed,
+               "Exit with 6 if the check finds a fault, and with 3 only if it could not run");
+}
+
+}  // namespace varve::cli

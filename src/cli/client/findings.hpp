@@ -1,0 +1,29 @@
+// Presents the findings of a broker's diagnosis.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kafka/wire/diagnostics.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+
+using Finding = kafka::wire::VarveHealthResponse::Finding;
+using Findings = std::vector<Finding>;
+
+Json finding_json(const Finding& finding);
+// Two lines of text.
+void print_finding(Report& report, const Finding& finding);
+
+// By topic. Nullopt if the broker does not tell, as releases before 0.4.
+using TopicFindings = std::optional<std::map<std::string, Findings>>;
+TopicFindings findings_of_topics(const Connection& connection,
+                                 const std::vector<std::string>& topics);
+
+// For a command that gives a verdict.
+void add_detailed_exit(Command& command, bool& is_detailed);
+
+}  // namespace varve::cli

@@ -1,0 +1,213 @@
+// The part of the diagnosis that sends requests.
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/api/checks.hpp"
+#include "stream/base/executor.hpp"
+#include "stream/client/group_lag.hpp"
+#include "stream/client/open_transactions.hpp"
+#include "stream/health/diagnosis.hpp"
+#include "stream/node/node_findings.hpp"
+#include "varve/detail/base/system_error.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+// Collects the results of probes. Each counts as late until it has replied.
+class ProbeResults : public std::enable_shared_from_this<ProbeResults> {
+ public:
+  explicit ProbeResults(Done<Findings> done) : done_(std::move(done)) {}
+
+  Done<Findings> expect(Findings if_late) {
+    const std::lock_guard lock(mutex_);
+    results_.push_back(std::move(if_late));
+    ++pending_;
+    return [self = shared_from_this(), index = results_.size() - 1](Findings found) {
+      self->set(index, std::move(found));
+    };
+  }
+
+  void finish() {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    if (!done_) return;
+    Findings all;
+    for (const Findings& some : results_) all.insert(all.end(), some.begin(), some.end());
+    after.reply(done_, std::move(all));
+  }
+
+ private:
+  void set(std::size_t index, Findings found) {
+    std::unique_lock lock(mutex_);
+    results_[index] = std::move(found);
+    if (--pending_ != 0) return;
+    lock.unlock();
+    finish();
+  }
+
+  std::mutex mutex_;
+  Done<Findings> done_;
+  std::vector<Findings> results_;
+  std::size_t pending_ = 0;
+};
+
+Finding stall_of(std::string_view what, FindingScope scope = {}) {
+  return {
+      checks::stalled,
+      fmt::format("there is no response within {} s from {}", probe_patience.count() / 1000, what),
+      "after a crash, wait for the recovery; otherwise check the disks and the network",
+      std::move(scope)};
+}
+
+Finding failed_check(std::string_view what, std::string_view why) {
+  return {checks::incomplete, fmt::format("cannot check the {}: {}", what, why),
+          "try again, and read the broker's log"};
+}
+
+// The nodes of a cluster probe their disks all the time.
+void probe_single_disk(Service& service, ProbeResults& results) {
+  const auto reply = results.expect(
+      {health_finding(Health::disk_hung, fmt::format("a sync has not returned within {} s",
+                                                     probe_patience.count() / 1000))});
+  service.direct().probe_disk([reply](const Result<void>& written) {
+    if (written) return reply({});
+    const Error& error = written.error();
+    const bool is_full = error == varve::Errc::no_space;
+    if (!is_full && (detail::is_transient(error) || error == Errc::broker_not_available))
+      return reply({failed_check("disk", error.message())});
+    reply({health_finding(is_full ? Health::disk_full : Health::disk_failed,
+                          "the broker cannot write to its disk: " + error.code().message())});
+  });
+}
+
+// Returns whether it has asked all partitions. The others have findings already.
+bool probe_topic(Service& service, const TopicMetadata& topic, ProbeResults& results) {
+  std::map<std::int32_t, DescribePartitions> by_leader;
+  bool asks_all = true;
+  std::int32_t index = 0;
+  for (const PartitionMetadata& one : topic.partitions) {
+    const bool responds = one.leader >= 0 && !one.lacks_quorum;
+    if (responds) by_leader[one.leader].partitions.push_back({topic.name, index});
+    asks_all = asks_all && responds;
+    ++index;
+  }
+  const bool is_single = service.catalog().cluster() == nullptr;
+  for (auto& [leader, request] : by_leader) {
+    const std::int32_t node = is_single ? -1 : leader;
+    Finding late = stall_of(fmt::format("partitions of '{}'{}", topic.name,
+                                        is_single ? "" : fmt::format(" on node {}", leader)),
+                            {topic.name});
+    late.node = node;
+    service.send(std::move(request), [node, reply = results.expect({late})](const auto& described) {
+      Findings found;
+      add_partition_findings(described, checks::offline, found);
+      for (Finding& one : found) one.node = node;
+      reply(std::move(found));
+    });
+  }
+  return asks_all;
+}
+
+Findings transaction_findings(const OpenTransactions& open) {
+  using namespace std::chrono_literals;
+  if (open.error != Errc::none) return {failed_check("transactions", to_text(open.error))};
+  Findings all;
+  for (const TransactionInfo& one : open.items) {
+    const auto held = std::ranges::find_if(
+        one.partitions, [](const TransactionPartition& place) { return place.held_back > 0; });
+    const bool holds = held != one.partitions.end();
+    if (one.age < (holds ? 30s : 60s)) continue;
+    Finding& found = all.emplace_back(
+        checks::open_transaction,
+        fmt::format("a transaction that began {} s ago holds back consumers", one.age / 1s),
+        "see 'varve transaction list' and 'varve transaction abort'");
+    if (!holds) continue;
+    found.scope = {held->topic, static_cast<std::int32_t>(held->partition)};
+    found.cause += " of " + some_partitions(1, {held->topic, found.scope.partition});
+  }
+  return all;
+}
+
+Findings lag_findings(const std::vector<std::string>& groups,
+                      const std::vector<Listing<PartitionLag>>& lags) {
+  Findings all;
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    if (lags[i].error != Errc::none) return {failed_check("groups", to_text(lags[i].error))};
+    std::int64_t unread = 0;
+    for (const PartitionLag& one : lags[i].items) unread += one.committed < 0 ? one.lag : 0;
+    if (unread == 0) continue;
+    all.emplace_back(checks::never_committed,
+                     fmt::format("group '{}' has a lag of {} in partitions without a first commit",
+                                 groups[i], unread),
+                     "if this lasts, find the member with 'varve group describe'",
+                     FindingScope{.group = groups[i]});
+  }
+  return all;
+}
+
+// A stalled partition delays the lags too, so only the listing says something of the coordinator.
+void probe_groups(Service& service, bool measures_lag, ProbeResults& results) {
+  const auto listed = results.expect({stall_of("the coordinator")});
+  const auto measured = results.expect({failed_check("groups", "there is no response")});
+  service.send(ListGroups{}, [=, &service](const Listing<GroupDescription>& all) {
+    constexpr std::size_t groups_max = 1000;
+    listed({});
+    if (all.error != Errc::none) return measured({failed_check("groups", to_text(all.error))});
+    if (!measures_lag) return measured({});
+    std::vector<std::string> active;
+    for (const GroupDescription& one : all.items)
+      if (one.state != GroupState::empty && active.size() < groups_max) active.push_back(one.group);
+    group_lags(service, active,
+               [active, measured](const auto& lags) { measured(lag_findings(active, lags)); });
+  });
+}
+
+// Calls `done` with the findings that are not among `known`.
+void run_probes(Service& service, Findings known, Done<Findings> done) {
+  const ClusterViewPtr view = service.catalog().cluster();
+  if (view && !outage_of(*view).empty()) return done({});
+  const auto results = std::make_shared<ProbeResults>(
+      [known = std::move(known), done = std::move(done)](Findings found) {
+        std::erase_if(found, [&](const Finding& one) {
+          return std::ranges::any_of(known, [&](const Finding& other) {
+            return one.check == other.check && one.node == other.node &&
+                   one.scope.topic == other.scope.topic && one.scope.group == other.scope.group;
+          });
+        });
+        done(std::move(found));
+      });
+  const auto all_sent = results->expect({});
+  if (!view) probe_single_disk(service, *results);
+  bool asks_all = true;
+  for (const TopicPtr& topic : service.catalog().topics())
+    asks_all = probe_topic(service, *topic, *results) && asks_all;
+  list_open_transactions(
+      service, [reply = results->expect({failed_check("transactions", "there is no response")})](
+                   const OpenTransactions& open) { reply(transaction_findings(open)); });
+  probe_groups(service, asks_all, *results);
+  service.direct().call_after(probe_patience, [weak = std::weak_ptr(results)] {
+    if (const auto late = weak.lock()) late->finish();
+  });
+  all_sent({});
+}
+
+}  // namespace
+
+void probe_findings(Service& service, Done<Findings> done) {
+  run_probes(service, known_findings(service), std::move(done));
+}
+
+void diagnose(Service& service, Done<Findings> done) {
+  Findings known = known_findings(service);
+  run_probes(service, known, [known, done = std::move(done)](const Findings& more) mutable {
+    known.insert(known.end(), more.begin(), more.end());
+    done(std::move(known));
+  });
+}
+
+}  // namespace varve::inline v0::stream
