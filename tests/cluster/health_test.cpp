@@ -20,7 +20,7 @@ TEST_CASE("health: a disk is judged against the majority", "[health]") {
   CHECK(judge_disk({70ms}, 2ms, true) == Health::disk_slow);
   CHECK(judge_disk({1ms, 10s}, 2ms, false) == Health::disk_hung);
   CHECK(judge_disk({1ms, 10s}, 9s, false) == Health::up);
-  CHECK(judge_disk({1ms, 40s}, 40s, false) == Health::disk_hung);
+  CHECK(judge_disk({1ms, 20s}, 20s, false) == Health::disk_hung);
 }
 
 TEST_CASE("health: a node can stop if its partitions keep their quorums", "[health]") {
@@ -119,7 +119,7 @@ TEST_CASE("health: a store that hangs is a finding", "[health]") {
     }
     Result<std::uint64_t> get(std::string_view, const tier::Sink&,
                               const std::stop_token&) override {
-      return 0;
+      return std::uint64_t{0};
     }
     Result<std::vector<tier::ObjectInfo>> list(std::string_view, const std::stop_token&) override {
       return std::vector<tier::ObjectInfo>();

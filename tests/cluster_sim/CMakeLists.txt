@@ -1,12 +1,12 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
 add_executable(varve_cluster_sim aim.cpp audit.cpp causes.cpp clients.cpp clocks.cpp contents.cpp
-                                 coverage.cpp custody.cpp disk_model.cpp durability.cpp
+                                 coverage.cpp custody.cpp diagnoses.cpp disk_model.cpp durability.cpp
                                  fetch_sessions.cpp floods.cpp inspections.cpp keepsakes.cpp
                                  ledger.cpp losses.cpp machines.cpp main.cpp memberships.cpp node.cpp
                                  offsets.cpp operations.cpp outages.cpp outsider.cpp pipeline.cpp
                                  plan.cpp progress.cpp promises.cpp queues.cpp run.cpp
-                                 scenarios.cpp sequences.cpp situations.cpp store.cpp synced_logs.cpp
-                                 timeline.cpp votes.cpp world.cpp writes.cpp)
+                                 scenarios.cpp sequences.cpp situations.cpp stops.cpp store.cpp
+                                 synced_logs.cpp timeline.cpp votes.cpp world.cpp writes.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")

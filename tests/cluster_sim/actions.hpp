@@ -19,6 +19,7 @@ ActionTable outage_actions();
 ActionTable operator_actions();
 ActionTable loss_actions();
 ActionTable flood_actions();
+bool stop_if_allowed(Scene& scene);
 
 // See draw_scenario().
 const std::map<std::string_view, void (*)(Scene&)>& scenarios();
@@ -32,6 +33,7 @@ inline ActionTable all_actions() {
   all.merge(operator_actions());
   all.merge(loss_actions());
   all.merge(flood_actions());
+  all["stop_if_allowed"] = stop_if_allowed;
   return all;
 }
 

@@ -167,6 +167,13 @@ bool claim_store(World& world) {
   return stream::claim_store(*world.store, id).has_value();
 }
 
+void require_no_finding(World& world, Time within) {
+  if (world.features.is_light) return;
+  const Time deadline = scheduler().now() + within;
+  for (std::string found; !(found = world.diagnoses.any_finding()).empty(); scheduler().sleep(2s))
+    if (scheduler().now() >= deadline) violate("without a fault there is no finding", found);
+}
+
 void check_budgets(World& world) {
   for (const Node& node : world.nodes) {
     if (node.descriptors() > World::descriptors_max)
@@ -232,6 +239,7 @@ void audit_finally(World& world) {
   settle(world);
   require_soon("no client is stuck once the faults stop",
                [&] { return client_problem(world, healed_at); });
+  require_no_finding(world, patience);
   world.clients_write = false;
   if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
   check_custody(world);

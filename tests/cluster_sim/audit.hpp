@@ -8,6 +8,9 @@ namespace varve::cluster_sim {
 // At any time.
 void check_budgets(World& world);
 
+// While there is no fault.
+void require_no_finding(World& world, Time within);
+
 // Ends all faults, and waits until every node sees all replicas in place and in sync.
 void await_health(World& world);
 

@@ -286,6 +286,9 @@ std::vector<Node::Task> clients_of(World& world, int node) {
   if (world.features.transactions) add("transaction", transact);
   if (world.features.consumer_group && node <= 3) add("consumer", consume);
   if (world.features.share_group && node <= 2) add("share consumer", share);
+  if (!world.features.is_light)
+    clients.emplace_back(
+        [&world, node](Broker& broker) { world.diagnoses.insist(world.node(node), broker); });
   return clients;
 }
 

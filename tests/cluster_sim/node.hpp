@@ -19,6 +19,7 @@ class Node {
 
   bool is_running() const { return process_ != nullptr; }
   bool answers() const { return broker_ != nullptr && !process_->is_paused && !disk.hangs; }
+  bool is_paused() const { return is_running() && process_->is_paused; }
   std::size_t descriptors() const { return is_running() ? process_->descriptors.size() : 0; }
 
   // Differs for each broker that has become ready here. 0: there is none now.

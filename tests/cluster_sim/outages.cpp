@@ -109,7 +109,7 @@ void hold_request(Scene& scene) {
 }
 
 void heal_node(Scene& scene) {
-  scene.world.store->is_down = scene.world.store->is_shaky = false;
+  scene.world.store->is_down = scene.world.store->hangs = scene.world.store->is_shaky = false;
   scene.world.heal(scene.node);
 }
 
@@ -182,6 +182,7 @@ ActionTable outage_actions() {
       {"shift_clock", shift_clock},
       {"cut_store", cut_store},
       {"stop_store", [](Scene& s) { s.world.store->is_down = true; }},
+      {"hang_store", [](Scene& s) { s.world.store->hangs = true; }},
       {"shake_store", [](Scene& s) { s.world.store->is_shaky = true; }},
       {"hold_request", hold_request},
       {"deliver_request", [](Scene& s) { s.world.store->heal(); }},

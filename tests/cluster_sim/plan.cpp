@@ -167,10 +167,31 @@ class Planner {
     add("heal_all", node);
   }
 
+  // Clients wait for longer than Diagnoses::limit.
+  void lasting_outage() {
+    Actions faults{"fill_disk", "hang_disk", "fail_disk"};
+    if (features_.nodes > 1) faults.insert(faults.end(), {"kill", "pause", "isolate", "cut_link"});
+    if (features_.store) faults.insert(faults.end(), {"stop_store", "hang_store"});
+    for (int left = features_.nodes > 2 ? 2 : 1; left > 0; --left)
+      add(pick(random_, faults), any_node(), left == 1 ? 38s : 1s);
+    add("settle", 1, 0s);
+  }
+
+  // The operator asks soon after a fault, which the nodes may not have noticed yet.
+  void maintenance() {
+    const Actions faults{"wait",      "kill",      "pause",     "isolate",   "cut_link", "cut_link",
+                         "fill_disk", "hang_disk", "fail_disk", "slow_disk", "move"};
+    add(pick(random_, faults), any_node(), pick<Time>(random_, {0s, 100ms, 2s, 8s}));
+    for (int left = 2; left > 0; --left) add("stop_if_allowed", any_node(), 0s);
+    add("settle", 1, 0s);
+  }
+
   void episode() {
     const auto needs_all = [](const Topic& one) { return one.write_quorum == one.replicas; };
     if (features_.nodes > 2 && std::ranges::any_of(features_.topics, needs_all) && chance(3))
       return stranded_partition();
+    if (chance(6)) return lasting_outage();
+    if (features_.nodes > 2 && chance(5)) return maintenance();
     if (chance(3)) return aimed_faults();
     if (features_.write_caching && chance()) return lost_caches();
     if (archive_) return chance(3) ? outage(2) : chance(3) ? restore() : lost_objects();
@@ -205,7 +226,8 @@ class Planner {
                                    "reset_connections"});
     if (features_.nodes > 3) faults.insert(faults.end(), {"split", "rotate_links"});
     if (features_.encryption) faults.emplace_back("wrong_key");
-    if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
+    if (features_.store)
+      faults.insert(faults.end(), {"cut_store", "stop_store", "hang_store", "shake_store"});
     faults.insert(faults.end(), {"hang_disk", "fail_disk", "fail_disk", "crawl"});
     if (!features_.write_caching || switches_.contains("remount")) faults.emplace_back("remount");
     // A node that restarts alone cannot tell a wrong clock from downtime.
@@ -229,7 +251,8 @@ class Planner {
     Actions changes{"delete_records", "replace_topic", "idle"};
     if (chance(3)) changes.emplace_back(chance() ? "flood_offsets" : "flood_values");
     if (features_.nodes > 1)
-      changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance", "cancel_moves"});
+      changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance", "cancel_moves",
+                                     "stop_if_allowed"});
     if (features_.transactions && chance()) changes.emplace_back("abort_transactions");
     if (features_.store) changes.emplace_back("alter_tiering");
     for (int left = pick_number(random_, 0, 2); left > 0; --left) {

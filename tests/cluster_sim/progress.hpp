@@ -18,6 +18,8 @@ class Progress {
   // The body of a thread.
   [[noreturn]] void watch();
   void see_write(PartitionId to) { waiting_since_[to] = scheduler().now(); }
+  // Starts a write on each node that claims to lead.
+  void probe(PartitionId id);
   void see_event(const LogEvent& event);
 
  private:
@@ -25,7 +27,6 @@ class Progress {
 
   void sample_faults();
   bool is_sound(Side side) const;
-  void probe(PartitionId id);
   void judge(PartitionId id, Side side);
 
   World& world_;

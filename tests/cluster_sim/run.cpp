@@ -34,6 +34,7 @@ void connect_checks(World& world) {
     world.aim.see(event);
   });
   scheduler().spawn(*simos::this_thread->process, [&world] { world.progress.watch(); });
+  scheduler().spawn(*simos::this_thread->process, [&world] { world.diagnoses.watch(); });
 }
 
 void start_outsiders(World& world) {
@@ -50,7 +51,7 @@ void start_outsiders(World& world) {
 
 bool needs_steady_nodes(std::string_view action) {
   return loss_actions().contains(action) || action == "import" || action == "rotate_key" ||
-         action == "wrong_key";
+         action == "wrong_key" || action == "stop_if_allowed";
 }
 
 void set_up(World& world) {
@@ -81,6 +82,7 @@ void run(const Plan& plan, const fs::path& directory) {
   scheduler().spawn(*simos::this_thread->process, [&world] { world.aim.watch(); });
   const ActionTable actions = all_actions();
   Time checked_at{};
+  bool is_untouched = true;
   for (const Step& step : plan.steps) {
     Node& node = world.aim.await_turn(step);
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, node.host.id));
@@ -95,6 +97,8 @@ void run(const Plan& plan, const fs::path& directory) {
     else if (scheduler().now() == began)
       world.causes = causes;  // its precondition has failed
     scheduler().sleep(step.pause);
+    is_untouched = is_untouched && step.action == "wait";
+    if (is_untouched) require_no_finding(world, 0s);
     check_budgets(world);
     if (scheduler().now() < checked_at + 4s) continue;
     checked_at = scheduler().now();

@@ -10,7 +10,7 @@ namespace {
 
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
-    {"check", "accepted endangered probe removed_tombstone vote"},
+    {"check", "accepted endangered probe removed_tombstone stop_refused stuck_client vote"},
     {"client",
      "commit_resolved committed committed_v1 committed_v2 committed_with_consumer "
      "dead_letters fenced follower_fetched offsets_deleted session_fetched time_range_found "

@@ -12,6 +12,8 @@ int calling_host() { return simos::this_thread->process->host->id; }
 }  // namespace
 
 Result<void> Store::request(std::function<void()> effect, const std::stop_token& stop) {
+  // An operator would give up.
+  if (calling_host() != 0) await(simos::forever, [&] { return !hangs || stop.stop_requested(); });
   if (stop.stop_requested()) return store_error(std::errc::operation_canceled);
   const auto is_lost = [this] { return is_shaky && scheduler().random().one_in(6); };
   const bool arrives = !is_down && !cut_since.contains(calling_host()) && !is_lost();
@@ -85,7 +87,7 @@ void Store::erase(const std::string& key) {
 }
 
 void Store::heal() {
-  is_down = is_shaky = false;
+  is_down = hangs = is_shaky = false;
   held_text.clear();
   if (held_) std::exchange(held_, nullptr)();
 }

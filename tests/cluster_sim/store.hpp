@@ -32,11 +32,15 @@ class Store final : public tier::ObjectStore {
   bool is_unclaimed = false;  // from a restore until the operator's claim
 
   void heal();
+  bool has_fault_for(int host) const {
+    return is_down || hangs || is_shaky || is_unclaimed || held_ || cut_since.contains(host);
+  }
 
   std::map<std::string, Object, std::less<>> objects;
   std::set<std::string> erased;
   std::map<int, Time> cut_since;  // by host
   bool is_down = false;
+  bool hangs = false;
   bool is_shaky = false;  // some requests fail, before or after their effect
 
   // The next put whose key has this text waits for heal(). `on_hold` gets its sender's host.

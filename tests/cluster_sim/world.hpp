@@ -3,6 +3,7 @@
 
 #include "cluster_sim/aim.hpp"
 #include "cluster_sim/causes.hpp"
+#include "cluster_sim/diagnoses.hpp"
 #include "cluster_sim/durability.hpp"
 #include "cluster_sim/ledger.hpp"
 #include "cluster_sim/machines.hpp"
@@ -54,6 +55,7 @@ struct World : Machines {
   QueueLedger queue;
   Durability durability{*this};
   Progress progress{*this};
+  Diagnoses diagnoses{*this};
   Aim aim{*this};
   Causes causes;
   Repairs repairs;
@@ -67,7 +69,8 @@ struct World : Machines {
   bool clients_write = false;
   bool is_flooded = false;  // disks may be at their limit
   std::map<std::string, Time, std::less<>>
-      counted_at;  // when clients have last counted each outcome
+      counted_at;                          // when clients have last counted each outcome
+  std::map<PartitionId, Time> written_at;  // of the last acknowledgement
   std::optional<Copy> copy;
   std::vector<Time> append_times;  // on untroubled nodes
   bool has_rotated_key = false;

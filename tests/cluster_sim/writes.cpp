@@ -45,6 +45,7 @@ void see_stored(World& world, const Batch& batch, std::int64_t base_offset) {
   world.ledger.acknowledge_end(batch.to, base_offset);
   world.durability.check_acknowledged(batch.records.back());
   world.progress.see_write(batch.to);
+  world.written_at[batch.to] = scheduler().now();
   if (!world.ledger.record(batch.records[0]).is_transactional)
     world.ledger.acknowledge(batch.write);
 }

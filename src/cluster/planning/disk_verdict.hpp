@@ -32,7 +32,7 @@ inline Micros majority_latency(std::vector<Micros> all) {
 // limits, so that the state does not flap.
 inline stream::Health judge_disk(const DiskReading& own, Micros majority, bool was_slow) {
   using namespace std::chrono_literals;
-  if (own.waiting >= std::clamp<Micros>(4 * majority, 5s, 30s)) return stream::Health::disk_hung;
+  if (own.waiting >= std::clamp<Micros>(4 * majority, 5s, 20s)) return stream::Health::disk_hung;
   const Micros limit = std::max<Micros>(4 * majority, 100ms) / (was_slow ? 2 : 1);
   return own.latency() >= limit ? stream::Health::disk_slow : stream::Health::up;
 }

@@ -1,0 +1,200 @@
+#include "cluster_sim/diagnoses.hpp"
+
+#include "cluster_sim/clients.hpp"
+#include "cluster_sim/world.hpp"
+#include "simos/network.hpp"
+#include "stream/health/diagnosis.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+stream::Findings diagnose_on(Node& node) {
+  stream::Findings all;
+  node.call([&](stream::Broker& broker) {
+    all = stream::wait_for<stream::Findings>(
+        [&](const auto& done) { stream::diagnose(*broker.service(), done); });
+  });
+  return all;
+}
+
+std::string describe_findings(const stream::Findings& all) {
+  std::string text;
+  for (const stream::Finding& one : all) text += fmt::format("[{}: {}] ", one.check, one.cause);
+  return all.empty() ? "no finding" : text;
+}
+
+bool commits_offset(stream::Service& service, const stream::TopicPartition& of) {
+  return service.ask(stream::CommitOffsets{{"insistent"}, {{of, 0}}}).items.at(0) ==
+         stream::Errc::none;
+}
+
+bool reads_oldest(stream::Service& service, const stream::TopicPartition& from) {
+  const auto start = service.ask(stream::ListOffset{from, stream::ListOffset::earliest});
+  if (!start.status.ok()) return false;
+  const stream::FetchRequest request{
+      {{from, start.offset, 1}}, stream::Isolation::read_uncommitted, 500ms};
+  const stream::FetchedPartition fetched =
+      stream::wait_for<stream::FetchResult>([&](const auto& done) {
+        service.fetch(request, done);
+      }).at(0);
+  return fetched.status.ok() &&
+         (!fetched.batches.empty() || fetched.high_watermark <= start.offset);
+}
+
+// Whether a read_committed consumer can reach `end`, which the first attempt sets.
+bool reads_newest(stream::Service& service, const stream::TopicPartition& from, std::int64_t& end) {
+  const auto now = service.ask(stream::DescribePartitions{{from}}).at(0);
+  if (!now.status.ok()) return false;
+  end = std::min(end, now.high_watermark);
+  return now.last_stable_offset >= end;
+}
+
+}  // namespace
+
+void Diagnoses::insist(Node& node, stream::Broker& broker) {
+  stream::Service& service = *broker.service();
+  for (;;) {
+    pace(world_, 700ms);
+    const PartitionId id = scheduler().random().below(world_.ledger.partitions().size());
+    const stream::TopicPartition address = world_.ledger.partitions()[id].address();
+    const auto request = static_cast<Request>(scheduler().random().below(4));
+    const Time began = scheduler().now();
+    waits_[node.host.id] = {node.session(), request, world_.ledger.partitions()[id].name(), began};
+    std::int64_t end = INT64_MAX;
+    const auto succeeds = [&] {
+      if (request == Request::write) return write_once(world_, broker, id).has_value();
+      if (request == Request::commit) return commits_offset(service, address);
+      return request == Request::read_oldest ? reads_oldest(service, address)
+                                             : reads_newest(service, address, end);
+    };
+    // Lost records stay unreadable.
+    while (!succeeds() && world_.clients_write && scheduler().now() < began + 2 * limit)
+      scheduler().sleep(1s);
+    waits_.erase(node.host.id);
+  }
+}
+
+void Diagnoses::sample_faults() {
+  const Store& store = *world_.store;
+  for (const Node& node : world_.nodes) {
+    const int number = node.host.id;
+    const simos::Disk& disk = node.disk;
+    const auto has_bad_link = [&](const Node& other) {
+      const auto is_bad = [](const simos::Link& link) {
+        return link.is_cut || link.bytes_per_second < 100'000'000;
+      };
+      return is_bad(simos::network().link(number, other.host.id)) ||
+             is_bad(simos::network().link(other.host.id, number)) ||
+             other.delayed_until > scheduler().now();
+    };
+    const std::pair<Fault, bool> faults[] = {
+        {Fault::process, node.session() == 0 || node.is_paused()},
+        {Fault::link, std::ranges::any_of(world_.nodes, has_bad_link)},
+        {Fault::full, disk.is_full || world_.is_flooded},
+        {Fault::hung, disk.hangs},
+        {Fault::failed, disk.has_failed || disk.fails_reads || disk.fails_once},
+        {Fault::slow, disk.sync_latency != world_.features.sync_latency},
+        {Fault::store, store.has_fault_for(number)},
+        {Fault::data, world_.repairs.has_lost_disk || world_.repairs.may_lack_replicas()}};
+    for (const auto& [fault, is_present] : faults)
+      if (is_present) faulty_at_[{fault, number}] = scheduler().now();
+  }
+}
+
+bool Diagnoses::has_had(Fault fault, std::int32_t id) const {
+  if (fault == Fault::data && world_.ledger.has_excuses()) return true;
+  return std::ranges::any_of(world_.nodes, [&](const Node& node) {
+    const auto found = faulty_at_.find({fault, node.host.id});
+    return (id < 0 || node.id == id) && found != faulty_at_.end() &&
+           found->second >= scheduler().now() - limit;
+  });
+}
+
+// Symptoms, such as "stalled" and "under-replicated", name no cause.
+bool Diagnoses::names_cause(const stream::Finding& finding, Request request) const {
+  using enum Fault;
+  static const std::map<std::string, std::vector<Fault>> faults_by_check{
+      {"down", {process, link, data}},
+      {"no-majority", {data}},
+      {"cut-off", {link}},
+      {"link-broken", {link}},
+      {"disk-full", {full}},
+      {"disk-hung", {hung}},
+      {"disk-failed", {failed}},
+      {"disk-slow", {slow}},
+      {"offline", {full, failed, data}},
+      {"replica-failed", {full, failed, data}},
+      {"damaged", {failed, data}},
+      {"leaderless", {data}},
+      {"tier-failing", {store}},
+      {"store-hung", {store}}};
+  if (finding.check == "open-transaction") return request == Request::read_newest;
+  const auto found = faults_by_check.find(finding.check);
+  return found != faults_by_check.end() && std::ranges::any_of(found->second, [&](Fault fault) {
+           return has_had(fault, finding.node) &&
+                  (fault != store || request == Request::read_oldest);
+         });
+}
+
+// A client needs some seconds to notice that a fault has ended, so a recent finding counts too.
+void Diagnoses::examine(Node& node) {
+  const Wait before = waits_.at(node.host.id);
+  const Time asked_at = scheduler().now();
+  const stream::Findings all = diagnose_on(node);
+  const auto found = waits_.find(node.host.id);
+  if (found == waits_.end() || found->second.since != before.since ||
+      node.session() != before.session)
+    return;
+  Wait& wait = found->second;
+  if (std::ranges::any_of(all, [&](const auto& one) { return names_cause(one, wait.request); }))
+    wait.explained_at = scheduler().now();
+  if (asked_at < wait.since + limit) return;
+  count("check.stuck_client");
+  if (wait.explained_at < asked_at - limit / 2) {
+    constexpr std::array names{"a write to", "a commit for", "the oldest record of",
+                               "the newest record of"};
+    violate("a stuck client has a finding that names the cause",
+            fmt::format("on node {}, {} {} takes {} s, with {}", node.host.id,
+                        names.at(static_cast<std::size_t>(wait.request)), wait.subject,
+                        (asked_at - wait.since) / 1s, describe_findings(all)));
+  }
+}
+
+void Diagnoses::watch() {
+  for (Node& node : world_.nodes) {
+    scheduler().spawn(*simos::this_thread->process, [this, &node] {
+      for (;; scheduler().sleep(2s)) {
+        const auto wait = waits_.find(node.host.id);
+        if (wait == waits_.end()) continue;
+        // The client is paused with its broker.
+        if (node.is_paused()) wait->second.since = scheduler().now();
+        if (wait->second.session == node.session() &&
+            scheduler().now() >= wait->second.since + limit / 2)
+          examine(node);
+      }
+    });
+  }
+  for (;; scheduler().sleep(100ms)) sample_faults();
+}
+
+bool Diagnoses::is_lasting(const stream::Finding& finding) const {
+  const bool has_lost_data =
+      world_.ledger.has_excuses() || std::ranges::any_of(faulty_at_, [](const auto& one) {
+        return one.first.first == Fault::data;
+      });
+  // The last is about the application: its groups commit only now and then.
+  return (finding.check == "kept-copies" && has_lost_data) ||
+         (finding.check == "damaged" && world_.ledger.has_excuses()) ||
+         finding.check == "never-committed";
+}
+
+std::string Diagnoses::any_finding() {
+  for (Node& node : world_.nodes) {
+    stream::Findings all = diagnose_on(node);
+    std::erase_if(all, [this](const stream::Finding& one) { return is_lasting(one); });
+    if (!all.empty()) return fmt::format("node {} has {}", node.host.id, describe_findings(all));
+  }
+  return {};
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,49 @@
+// Diagnoses: checks that a client which is stuck has a finding that names the cause, and that a
+// cluster without a fault has no finding.
+#pragma once
+
+#include "cluster_sim/node.hpp"
+#include "stream/api/finding.hpp"
+
+namespace varve::cluster_sim {
+
+struct World;
+
+class Diagnoses {
+ public:
+  static constexpr Time limit = 30s;
+
+  explicit Diagnoses(World& world) : world_(world) {}
+
+  // The body of a thread.
+  [[noreturn]] void watch();
+  // The body of a client, which repeats each of its requests until it succeeds.
+  [[noreturn]] void insist(Node& node, stream::Broker& broker);
+  // A finding of any node, or an empty text. Findings of damage that lasts do not count.
+  std::string any_finding();
+
+ private:
+  enum class Fault : std::uint8_t { process, link, full, hung, failed, slow, store, data };
+  enum class Request : std::uint8_t { write, commit, read_oldest, read_newest };
+
+  struct Wait {
+    std::uint32_t session = 0;
+    Request request{};
+    std::string subject{};
+    Time since{};
+    Time explained_at{};
+  };
+
+  void sample_faults();
+  // Whether the node with that id, or any for -1, has had the fault lately.
+  bool has_had(Fault fault, std::int32_t id) const;
+  bool names_cause(const stream::Finding& finding, Request request) const;
+  bool is_lasting(const stream::Finding& finding) const;
+  void examine(Node& node);
+
+  World& world_;
+  std::map<std::pair<Fault, int>, Time> faulty_at_;  // by the node's number
+  std::map<int, Wait> waits_;
+};
+
+}  // namespace varve::cluster_sim
