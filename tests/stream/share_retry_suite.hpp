@@ -67,6 +67,7 @@ inline void check_retry_recovery(ServiceCalls& rig, const std::function<void()>&
     CHECK(a.say(ShareVerdict::release, 1, 2) == Errc::none);
     a.session->await_dead_letters(patience);
     CHECK(a.progress().unfinished == 3);
+    CHECK(a.progress().jobs_in(0, 7) == ShareJobs{4, 1, 1, 1});
   }
   interrupt();
   const ShareWorker b(rig, "kept", "b");

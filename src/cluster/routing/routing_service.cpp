@@ -98,6 +98,11 @@ class RoutingService final : public stream::Service {
     if (router_.context().supports(stream::Feature::time_ranges)) return route(sent, {});
     find_range_by_offsets(router_, sent.request, std::move(sent.done));
   }
+  void route(Sent<stream::DescribeShareGroup>& sent) {
+    if (!router_.context().supports(stream::Feature::share_backlogs))
+      return route(sent, policy_for(stream::DescribeShareGroup::traits.patience));
+    send(stream::DescribeShareGroupV2{std::move(sent.request)}, std::move(sent.done));
+  }
   void route(Sent<stream::FetchOffsets>& sent) { route(sent, policy_for(sent.request.patience)); }
   void route(Sent<stream::CommitOffsets>& sent) {
     std::vector<TopicPartition> partitions;

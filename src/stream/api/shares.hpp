@@ -72,12 +72,33 @@ struct ShareMember {
   void fields(auto& io) { io(id, epoch, client_id, client_host, rack, topics, assignment); }
 };
 
+// Unfinished records by their state.
+struct ShareJobs {
+  std::int64_t ready = 0;    // a member can take them
+  std::int64_t running = 0;  // a member has locked them
+  std::int64_t delayed = 0;
+  std::int64_t dead = 0;  // not yet copied to the dead-letter topic
+
+  friend bool operator==(const ShareJobs&, const ShareJobs&) = default;
+  void fields(auto& io) { io(ready, running, delayed, dead); }
+};
+
 struct ShareProgress {
   TopicPartition partition{};
   std::int64_t start = -1;      // all records below it are finished; -1 before the first fetch
   std::int64_t end = -1;        // no record from here on has been delivered
   std::int64_t unfinished = 0;  // offsets between the two
+  // The parts of `unfinished`; nullopt without Feature::share_backlogs. Only DescribeShareGroupV2
+  // sends it between nodes.
+  std::optional<ShareJobs> jobs{};
 
+  // What tools show: `jobs`, where the records that were never delivered are ready too. `first` is
+  // the log's start, or before the first fetch the offset at which the group will begin.
+  std::optional<ShareJobs> jobs_in(std::int64_t first, std::int64_t log_end) const {
+    std::optional<ShareJobs> all = jobs;
+    if (all) all->ready += std::max<std::int64_t>(log_end - std::max(end, first), 0);
+    return all;
+  }
   std::int64_t lag(std::int64_t log_end) const {
     return unfinished + std::max<std::int64_t>(log_end - end, 0);
   }
@@ -101,6 +122,22 @@ struct DescribeShareGroup {
 
   static Reply failed(const Status& why) { return {why}; }
   void fields(auto& io) { io(group); }
+};
+
+// What routing sends instead, once the cluster has Feature::share_backlogs.
+struct DescribeShareGroupV2 {
+  struct Reply : ShareGroupDescription {
+    void fields(auto& io) {
+      ShareGroupDescription::fields(io);
+      for (ShareProgress& one : progress) io(one.jobs);
+    }
+  };
+  static constexpr RequestTraits traits{
+      .kind = 52, .patience = Patience::report, .needs_barrier = true, .may_repeat = true};
+  DescribeShareGroup request{};
+
+  static Reply failed(const Status& why) { return {{why}}; }
+  void fields(auto& io) { io(request); }
 };
 
 // A member may acknowledge a record in any of its sessions. The lock ends with the one that took it.
@@ -220,10 +257,14 @@ struct AcknowledgeShares {
 // What a group does with records whose delivery has failed.
 struct ShareRetryRules {
   static constexpr Millis delay_max = std::chrono::hours(7 * 24);
+  // With this many, the whole state of a partition still fits in one atomic write.
+  static constexpr std::int64_t waiting_limit = 250'000;
 
   Millis backoff{0};  // after the first delivery; it doubles with each further one
   Millis backoff_max{900'000};
   std::string dead_letter_topic{};  // empty: none
+  // Delayed records and uncopied dead letters of one partition. It is not sent between nodes.
+  std::int64_t waiting_max = 100'000;
 
   friend bool operator==(const ShareRetryRules&, const ShareRetryRules&) = default;
   void fields(auto& io) { io(backoff, backoff_max, dead_letter_topic); }

@@ -26,6 +26,7 @@ enum class Feature : std::uint32_t {
   consumer_groups = 2,     // groups whose partitions the coordinator assigns
   share_groups = 2,        // groups that acknowledge single records
   share_retries = 3,       // share groups delay records, and have dead-letter topics
+  share_backlogs = 4,      // waiting jobs have their own budget, are stored in pages, and counted
   id_limits = 2,           // transactional ids are evicted, and groups are listed in pages
   transactions_v2 = 2,     // each transaction has its own producer epoch
   follower_fetches = 2,    // a follower serves the consumers in its rack

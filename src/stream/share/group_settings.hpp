@@ -27,13 +27,16 @@ struct GroupSettings {
   Millis lock_duration{30'000};
   std::int64_t deliveries_max = 5;
   std::int64_t locks_max = 2000;
+  std::int64_t waiting_max = ShareRetryRules().waiting_max;
   bool may_renew = true;
   Millis backoff = ShareRetryRules().backoff;
   Millis backoff_max = ShareRetryRules().backoff_max;
   std::string dead_letter_topic{};
   bool copies_dead_letters = true;
 
-  ShareRetryRules retry_rules() const { return {backoff, backoff_max, dead_letter_topic}; }
+  ShareRetryRules retry_rules() const {
+    return {backoff, backoff_max, dead_letter_topic, waiting_max};
+  }
 };
 
 // `defaults` with what the group sets.

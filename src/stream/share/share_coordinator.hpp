@@ -36,6 +36,9 @@ class ShareCoordinator {
 
   void handle(const ShareHeartbeat& request, Done<ShareHeartbeatResult> done);
   ShareGroupDescription handle(const DescribeShareGroup& request) const;
+  DescribeShareGroupV2::Reply handle(const DescribeShareGroupV2& call) const {
+    return {handle(call.request)};
+  }
   void handle(LocateShares request, Done<LocateShares::Reply> done);
   void handle(const AcquireShares& request, Done<AcquireShares::Reply> done);
   void handle(const AcknowledgeShares& request, Done<ItemErrors> done);

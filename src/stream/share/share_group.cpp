@@ -27,8 +27,10 @@ bool ShareGroup::is_unused() const {
 std::vector<ShareProgress> ShareGroup::progress() const {
   std::vector<ShareProgress> all;
   all.reserve(partitions_.size());
-  for (const auto& [id, partition] : partitions_)
+  for (const auto& [id, partition] : partitions_) {
     all.emplace_back(partition.progress()).partition = {topics_.at(id.topic), id.partition};
+    if (!context_.supports(Feature::share_backlogs)) all.back().jobs.reset();
+  }
   std::ranges::sort(all, {}, &ShareProgress::partition);
   return all;
 }

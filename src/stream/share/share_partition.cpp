@@ -33,7 +33,12 @@ SharePosition SharePartition::position(const ShareId& id, std::int64_t locks_max
 }
 
 ShareProgress SharePartition::progress() const {
-  return {{}, runs_.empty() ? end_ : runs_.begin()->first, end_, unfinished_};
+  ShareJobs jobs;
+  for (const auto& [begin, run] : runs_) {
+    std::int64_t& waiting = run.is_dead() ? jobs.dead : jobs.delayed;
+    (run.lock ? jobs.running : run.is_available() ? jobs.ready : waiting) += run.end - begin;
+  }
+  return {{}, runs_.empty() ? end_ : runs_.begin()->first, end_, unfinished_, jobs};
 }
 
 Clock::time_point SharePartition::next_expiry() const {
