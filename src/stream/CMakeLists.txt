@@ -140,10 +140,13 @@ set(sources
     share/group_settings.cpp
     share/share_batches.cpp
     share/share_coordinator.cpp
+    share/share_format.cpp
     share/share_group.cpp
     share/share_members.cpp
     share/share_partition.cpp
+    share/share_runs.cpp
     share/share_session.cpp
+    share/share_store.cpp
     table/replicated_table.cpp
     table/table.cpp
     table/table_format.cpp

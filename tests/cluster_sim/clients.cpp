@@ -243,6 +243,7 @@ Result<void> share(World& world, Broker& broker, int node) {
   for (;;) {
     const Time asked_at = scheduler().now();
     VARVE_TRY_ASSIGN(const auto message, consumer.next(2s));
+    if (world.features.queues) notice_full_queue(broker);
     if (!message) {
       VARVE_TRY(finish_slow_ones());
       continue;

@@ -124,12 +124,8 @@ void Durability::require_entries(Table table, const std::vector<TablePromise>& e
     const simos::Outside at_once;
     const auto [folder, prefix] = place_of(table, node);
     const SyncedLogs::Values values = logs_.table(node, folder);
-    for (std::size_t i = 0; i < entries.size(); ++i) {
-      const auto found = values.find(prefix + entries[i].key);
-      const auto& holds = entries[i].holds;
-      if (found == values.end() ? entries[i].is_deleted : !holds || holds(found->second))
-        --missing[i];
-    }
+    for (std::size_t i = 0; i < entries.size(); ++i)
+      if (entries[i].is_kept_in(values, prefix)) --missing[i];
     if (std::ranges::max(missing) <= 0) return;
   }
   const auto worst = std::ranges::max_element(missing);

@@ -1,6 +1,8 @@
 #include "cluster_sim/promises.hpp"
 
+#include "cluster_sim/timeline.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/share/share_format.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -25,7 +27,9 @@ bool is_deliverable(std::string_view share_state, std::int64_t offset) {
   constexpr std::int8_t delayed = 1;  // higher states are dead letters
   constexpr std::size_t delay_bytes = 12;
   stream::WireReader in(share_state);
-  const bool has_states = in.i8() > 1;
+  const std::int8_t version = in.i8();
+  const bool has_states = version > 1;
+  if (version > 2) in.i64();
   in.string();
   if (offset >= in.i64()) return true;
   for (std::size_t left = in.count(); left > 0; --left) {
@@ -73,12 +77,31 @@ TablePromise transaction_promise(std::string id, std::set<stream::TransactionSta
 
 TablePromise share_promise(const std::string& group, const stream::Uuid& topic,
                            std::int32_t partition, std::vector<std::int64_t> offsets) {
-  return {Table::groups,
-          stream::WireWriter().i8('s').string(group).uuid(topic).i32(partition).take(),
-          [offsets = std::move(offsets)](std::string_view value) {
-            return std::ranges::none_of(
-                offsets, [value](std::int64_t one) { return is_deliverable(value, one); });
-          }};
+  const auto head_holds = [offsets](std::string_view value) {
+    return std::ranges::none_of(offsets,
+                                [value](std::int64_t one) { return is_deliverable(value, one); });
+  };
+  const auto pages = [](std::string_view head) -> std::optional<std::string> {
+    const auto id = stream::ShareHead::pages_id_in(head);
+    if (!id) return std::nullopt;
+    count("check.share_pages");
+    return stream::SharePageKey::prefix(*id);
+  };
+  const auto page_holds = [offsets = std::move(offsets)](std::string_view key,
+                                                         std::string_view value) {
+    const auto runs =
+        stream::decode_share_page(stream::SharePageKey::decode(key).value().base, value);
+    return runs && std::ranges::none_of(*runs, [&](const stream::ShareRun& run) {
+             return run.state() != stream::ShareState::dead &&
+                    std::ranges::any_of(
+                        offsets, [&](auto one) { return run.begin <= one && one < run.end; });
+           });
+  };
+  return {.table = Table::groups,
+          .key = stream::WireWriter().i8('s').string(group).uuid(topic).i32(partition).take(),
+          .holds = head_holds,
+          .parts = pages,
+          .part_holds = page_holds};
 }
 
 }  // namespace varve::cluster_sim

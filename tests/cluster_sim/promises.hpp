@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 
 #include "stream/api/common.hpp"
@@ -17,6 +18,22 @@ struct TablePromise {
   std::string key{};
   std::function<bool(std::string_view value)> holds{};  // empty: any value does
   bool is_deleted = false;                              // the key must be absent instead
+  // Optional. The prefix of further keys that belong to a value, and what holds for each of them.
+  std::function<std::optional<std::string>(std::string_view value)> parts{};
+  std::function<bool(std::string_view key, std::string_view value)> part_holds{};
+
+  // `prefix` precedes the keys of `table` in `values`.
+  bool is_kept_in(const auto& values, const std::string& prefix) const {
+    const auto found = values.find(prefix + key);
+    if (found == values.end()) return is_deleted;
+    if (holds && !holds(found->second)) return false;
+    const auto more = parts ? parts(found->second) : std::nullopt;
+    if (!more) return true;
+    for (auto part = values.lower_bound(prefix + *more);
+         part != values.end() && part->first.starts_with(prefix + *more); ++part)
+      if (!part_holds(part->first.substr(prefix.size()), part->second)) return false;
+    return true;
+  }
 };
 
 TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,

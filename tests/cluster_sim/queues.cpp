@@ -11,6 +11,7 @@ namespace {
 
 constexpr const char* dead_letter_topic = "dead";
 constexpr std::uint32_t job_deliveries_max = 5;
+constexpr int jobs_waiting_max = 6;                    // enough for a stored page
 constexpr std::chrono::milliseconds job_backoff = 5s;  // it doubles once
 constexpr std::chrono::milliseconds job_delay = 15s;
 constexpr Time job_clock_tolerance = 2s;  // between the nodes' estimates of the date
@@ -82,6 +83,11 @@ void QueueLedger::drop_promises() {
   for (auto& [id, job] : jobs_) job = {.may_be_rejected = job.may_be_rejected};
 }
 
+void notice_full_queue(stream::Broker& broker) {
+  for (const stream::Finding& one : broker.service()->direct().own_findings())
+    if (one.check == "queue-full") count("client.queue_full");
+}
+
 void set_up_queue(World& world) {
   const int replicas = std::min(3, world.features.nodes);
   stream::TopicOptions options = options_of({dead_letter_topic, 1, replicas, replicas / 2 + 1});
@@ -93,6 +99,7 @@ void set_up_queue(World& world) {
     return broker.configure_group(
         "workers", {{"errors.deadletterqueue.topic.name", dead_letter_topic},
                     {"share.delivery.count.limit", std::to_string(job_deliveries_max)},
+                    {"share.partition.max.waiting.records", std::to_string(jobs_waiting_max)},
                     {"share.redelivery.backoff.ms", std::to_string(job_backoff.count())},
                     {"share.redelivery.backoff.max.ms", std::to_string(2 * job_backoff.count())}});
   });

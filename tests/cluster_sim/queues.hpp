@@ -5,6 +5,7 @@
 #include <string>
 
 #include "cluster_sim/ledger.hpp"
+#include "varve/stream/broker.hpp"
 #include "varve/stream/share_consumer.hpp"
 
 namespace varve::cluster_sim {
@@ -39,6 +40,8 @@ class QueueLedger {
   bool trusts_clocks_ = true;
 };
 
+// Counts the situation, if this node coordinates.
+void notice_full_queue(stream::Broker& broker);
 void set_up_queue(World& world);
 // Reads the dead-letter topic. Empty once every delivered record is accepted or there.
 std::string queue_problem(World& world);

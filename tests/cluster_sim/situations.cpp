@@ -10,13 +10,13 @@ namespace {
 
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
-    {"check", "accepted endangered probe removed_tombstone stop_refused stuck_client vote"},
+    {"check", "accepted endangered probe removed_tombstone share_pages stop_refused stuck_client vote"},
     {"client",
      "commit_resolved committed committed_v1 committed_v2 committed_with_consumer "
      "dead_letters fenced follower_fetched offsets_deleted session_fetched time_range_found "
      "trimmed "
      "fenced_by_restore gave_up_waiting offsets_committed partitions_divided pipelined "
-     "refused repeated shared stale_generation time_found"},
+     "queue_full refused repeated shared stale_generation time_found"},
     {"event",
      "disk_full group_rewound healing_finished journal_damaged link_broken node_clock_wrong "
      "node_disk_replaced partition_moved partition_recovered records_overwritten "

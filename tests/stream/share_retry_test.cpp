@@ -29,18 +29,15 @@ TEST_CASE("share groups: the back-off doubles, and a stored delay never grows") 
   for (const auto delay : {1s, 2s, 4s, 5s}) {
     REQUIRE(acquires());
     CHECK(partition.release_if([](const ShareLock&) { return true; }, retry) == 1);
-    WireWriter out;
-    partition.encode(out, true);
-    stored = out.take();
+    std::int64_t last_id = 0;
+    stored = partition.begin_save(true, last_id).head.encode();
     CHECK_FALSE(partition.end_delays(retry.now + delay - 1ms));
     CHECK_FALSE(acquires());
     CHECK(partition.end_delays(retry.now + delay));
   }
   const auto left_at = [&](std::int64_t now_ms) {
     SharePartition loaded(counters, 0, 2);
-    WireReader in(stored);
-    loaded.decode(in, true, {.now_ms = now_ms});
-    REQUIRE(in.done());
+    loaded.load({ShareHead::decode(stored).value()}, {.now_ms = now_ms});
     return loaded.next_expiry().time_since_epoch() / 1ms;
   };
   CHECK(left_at(52'000) == 3000);

@@ -45,4 +45,13 @@ Buffer acquired_batches(Bytes batches, const std::vector<ShareRange>& acquired) 
   return kept;
 }
 
+std::size_t size_of_batches_below(Bytes batches, std::int64_t end) {
+  std::size_t size = 0;
+  while (const auto batch = parse_batch_header(batches.subspan(size))) {
+    if (batch->base_offset >= end) break;
+    size += batch->size;
+  }
+  return size;
+}
+
 }  // namespace varve::inline v0::stream

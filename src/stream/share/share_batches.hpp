@@ -14,4 +14,7 @@ ShareOffer make_share_offer(const SharePosition& from, const FetchedPartition& f
 // The batches that have an offset in `acquired`, which is ascending.
 Buffer acquired_batches(Bytes batches, const std::vector<ShareRange>& acquired);
 
+// The bytes of the batches that begin below `end`.
+std::size_t size_of_batches_below(Bytes batches, std::int64_t end);
+
 }  // namespace varve::inline v0::stream

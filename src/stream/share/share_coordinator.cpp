@@ -3,11 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "varve/detail/base/try.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::string_view share_key_prefix = "s";
-constexpr std::size_t share_write_bytes = 1u << 20;
+constexpr Check queue_full{"queue-full", Severity::error};
+// The budget of waiting records that remains when the groups' memory is nearly used up.
+constexpr std::int64_t share_waiting_min = 2000;
 // A group's timer visits all its partitions, so deadlines that are close share one visit.
 constexpr Millis share_timer_step{20};
 
@@ -31,21 +36,21 @@ ShareCoordinator::Iterator ShareCoordinator::add(const std::string& group) {
 Result<void> ShareCoordinator::load() {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  for (const KeyValue& stored : table_.scan(share_key_prefix)) {
-    WireReader key(std::string_view(stored.key).substr(share_key_prefix.size()));
-    ShareGroup& group = add(key.string())->second.group;
-    if (key.done() && WireReader::versioned(*stored.value).done()) continue;
-    const ShareId id{key.uuid(), key.i32()};
+  VARVE_TRY(store_.load([this](const ShareKey& key, StoredShares stored) {
+    ShareGroup& group = add(key.group)->second.group;
+    if (!key.id) return;
+    const ShareId id = *key.id;
+    const std::string topic = stored.head.topic;
     const std::size_t expected = group.partition_count(id.topic);
-    const auto topic = key.done() ? group.decode(id, *stored.value) : std::nullopt;
-    if (!topic) return table_.undecodable();
-    if (ports_.topic_id({*topic, 0}) != id.topic)
+    group.load(id, std::move(stored));
+    if (ports_.topic_id({topic, 0}) != id.topic)
       group.drop_topic(id.topic);
     else if (const auto index = static_cast<std::size_t>(id.partition); index != expected)
-      group.extend(*topic, id.topic, index);  // a failed write has left a hole
-  }
+      group.extend(topic, id.topic, index);  // a failed write has left a hole
+  }));
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry)
-    store(publish(entry, after), nullptr, after);
+    store_.store(publish(entry, after), nullptr, after);
+  store_.retry(after);
   return {};
 }
 
@@ -55,47 +60,15 @@ void ShareCoordinator::close() {
   for (auto& [name, entry] : entries_) entry.group.end_watches(after);
 }
 
-KeyValue ShareCoordinator::encode(const Key& key) const {
-  WireWriter out;
-  out.raw(share_key_prefix).string(key.group);
-  if (key.id) out.uuid(key.id->topic).i32(key.id->partition);
-  const auto entry = entries_.find(key.group);
-  if (entry == entries_.end()) return {out.take()};
-  if (key.id) return {out.take(), entry->second.group.encode(*key.id)};
-  return {out.take(), WireWriter::versioned().take()};
-}
-
-// Each value is complete by itself, so a large change may take several writes.
-void ShareCoordinator::store(const Keys& keys, Done<Errc> done, Deferred& after) {
-  if (!done) done = [](Errc) {};
-  if (keys.empty()) return after.reply(done, Errc::none);
-  std::vector<Store::Changes> writes(1);
-  std::size_t size = 0;
-  for (const Key& key : keys) {
-    if (size >= writes.size() * share_write_bytes) writes.emplace_back();
-    const KeyValue& change = writes.back().emplace_back(encode(key));
-    size += change.key.size() + (change.value ? change.value->size() : 0);
-    unsaved_.erase(key);
-  }
-  const Gather<Status> all(writes.size(),
-                           [this, keys, done = std::move(done)](const auto& results) {
-                             const Errc error = first_failure(results).code;
-                             if (error == Errc::none || error == Errc::not_coordinator)
-                               return done(error);
-                             {
-                               const std::lock_guard lock(mutex_);
-                               unsaved_.insert(keys.begin(), keys.end());
-                             }
-                             done(Errc::coordinator_not_available);
-                           });
-  for (std::size_t i = 0; i < writes.size(); ++i) table_.enqueue(std::move(writes[i]), all.slot(i));
-  after.add([this] { table_.kick(); });
+ShareGroup* ShareCoordinator::find_group(const std::string& name) {
+  const auto entry = entries_.find(name);
+  return entry == entries_.end() ? nullptr : &entry->second.group;
 }
 
 void ShareCoordinator::retry_writes() {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  store({unsaved_.begin(), unsaved_.end()}, nullptr, after);
+  store_.retry(after);
 }
 
 // Returns `keys` with those that the group has changed.
@@ -103,14 +76,62 @@ ShareCoordinator::Keys ShareCoordinator::publish(Iterator entry, Deferred& after
   auto& [name, state] = *entry;
   partition_count_ -= std::exchange(state.counted, state.group.size());
   partition_count_ += state.counted;
-  state.charge.set(share_memory(name, state.counted) + state.group.members().memory_bytes());
   schedule(entry, std::max(state.group.next_delay(), Clock::now() + share_timer_step));
   for (const ShareId& id : state.group.publish(name, after)) keys.push_back({name, id});
+  state.charge.set(share_memory(name, state.counted) + state.group.members().memory_bytes() +
+                   state.group.runs_memory_bytes());
   return keys;
 }
 
 ShareRetryRules ShareCoordinator::rules_of(const std::string& group) const {
   return ports_.retry_rules ? ports_.retry_rules(group) : ShareRetryRules();
+}
+
+// Waiting records stop growing before the groups' memory refuses anything else.
+std::int64_t ShareCoordinator::waiting_max(const Entries::value_type& entry,
+                                           const ShareRetryRules& rules) const {
+  const bool lacks_memory = entry.second.group.runs_memory_bytes() != 0 &&
+                            budget_->used().bytes > budget_->limit().bytes / 4 * 3;
+  return lacks_memory ? std::min(rules.waiting_max, share_waiting_min) : rules.waiting_max;
+}
+
+void ShareCoordinator::set_rules(Iterator entry, ShareRetryRules rules) {
+  entry->second.group.set_waiting_max(waiting_max(*entry, rules));
+  entry->second.group.set_rules(std::move(rules));
+}
+
+void ShareCoordinator::report(Findings& all) const {
+  if (table_.refusal() != Errc::none || !context_.supports(Feature::share_backlogs)) return;
+  std::vector<std::string> names;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, entry] : entries_)
+      if (entry.group.most_waiting() != 0) names.push_back(name);
+  }
+  for (const std::string& name : names) {
+    const ShareRetryRules rules = rules_of(name);
+    const std::lock_guard lock(mutex_);
+    const auto entry = entries_.find(name);
+    if (entry == entries_.end()) continue;
+    const std::int64_t most = waiting_max(*entry, rules);
+    std::vector<ShareProgress> full = entry->second.group.progress();
+    std::erase_if(full, [most](const ShareProgress& one) {
+      return !one.jobs || one.jobs->delayed + one.jobs->dead < most;
+    });
+    if (full.empty()) continue;
+    const TopicPartition& first = full.front().partition;
+    const ShareJobs jobs = full.front().jobs.value_or(ShareJobs());
+    all.emplace_back(
+        queue_full,
+        fmt::format("the share group '{}' delivers no new jobs in {} of its partitions: partition "
+                    "{} of '{}' has {} delayed jobs and {} uncopied dead letters",
+                    name, full.size(), first.partition, first.topic, jobs.delayed, jobs.dead),
+        fmt::format("repair what makes the jobs or their copies fail, or raise {}",
+                    jobs.delayed + jobs.dead < rules.waiting_max
+                        ? "groups.memory_bytes"
+                        : "the group's share.partition.max.waiting.records"),
+        FindingScope{first.topic, first.partition, name});
+  }
 }
 
 void ShareCoordinator::schedule(Iterator entry, Clock::time_point when) {
@@ -124,10 +145,10 @@ void ShareCoordinator::schedule(Iterator entry, Clock::time_point when) {
     const auto found = entries_.find(name);
     if (found == entries_.end()) return;
     if (const auto set = std::exchange(found->second.timer, {})) context_.executor.cancel(*set);
-    found->second.group.set_rules(std::move(rules));
+    set_rules(found, std::move(rules));
     const auto now = Clock::now();
     schedule(found, std::max(found->second.group.expire(now, after), now + share_timer_step));
-    store(publish(found, after), nullptr, after);
+    store_.store(publish(found, after), nullptr, after);
   }));
 }
 
@@ -165,7 +186,7 @@ Status ShareCoordinator::create(const std::string& group) {
   if (Status status = budget_->admit({group, share_memory(group, 0), true}, after); !status.ok())
     return status;
   add(group)->second.charge.set(share_memory(group, 0));
-  unsaved_.insert({group});
+  store_.mark_unsaved({group});
   return {};
 }
 
@@ -213,11 +234,11 @@ void ShareCoordinator::handle(const ShareHeartbeat& request, Done<ShareHeartbeat
       [&](const std::string& topic) { return add_topic(entry, topic, after); });
   schedule(entry, Clock::now() + request.session_timeout);
   Keys keys = publish(entry, after);
-  if (unsaved_.contains({request.group})) keys.push_back({request.group});
+  if (store_.is_unsaved({request.group})) keys.push_back({request.group});
   auto reply = [result = std::move(result), done = std::move(done)](Errc error) {
     done(error == Errc::none ? result : ShareHeartbeat::failed({error}));
   };
-  store(keys, std::move(reply), after);
+  store_.store(keys, std::move(reply), after);
 }
 
 ShareGroupDescription ShareCoordinator::handle(const DescribeShareGroup& request) const {
@@ -230,11 +251,13 @@ ShareGroupDescription ShareCoordinator::handle(const DescribeShareGroup& request
 }
 
 void ShareCoordinator::handle(LocateShares request, Done<LocateShares::Reply> done) {
+  const ShareRetryRules rules = rules_of(request.session.group);
   Deferred after;
   const std::lock_guard lock(mutex_);
   if (const Status status = check(request.session.group); !status.ok())
     return after.reply(done, {status.code});
   const auto entry = entries_.find(request.session.group);
+  entry->second.group.set_waiting_max(waiting_max(*entry, rules));
   const Millis wait = request.wait = std::min(request.wait, LocateShares::wait_max);
   entry->second.group.locate(std::move(request), std::move(done), after);
   if (wait > Millis(0)) schedule(entry, Clock::now() + wait);
@@ -247,7 +270,7 @@ void ShareCoordinator::handle(const AcquireShares& request, Done<AcquireShares::
   if (const Status status = check(request.session.group); !status.ok())
     return after.reply(done, {status.code});
   const auto entry = entries_.find(request.session.group);
-  entry->second.group.set_rules(std::move(rules));
+  set_rules(entry, std::move(rules));
   auto result = entry->second.group.acquire(request);
   schedule(entry, Clock::now() + request.lock_duration);
   // A full disk must not use up the deliveries of records that nobody has seen.
@@ -260,7 +283,7 @@ void ShareCoordinator::handle(const AcquireShares& request, Done<AcquireShares::
     if (error == Errc::none) return done(result);
     handle(undo, [done, error](const ItemErrors&) { done({error}); });
   };
-  store(publish(entry, after), std::move(reply), after);
+  store_.store(publish(entry, after), std::move(reply), after);
 }
 
 void ShareCoordinator::handle(const AcknowledgeShares& request, Done<ItemErrors> done) {
@@ -269,9 +292,10 @@ void ShareCoordinator::handle(const AcknowledgeShares& request, Done<ItemErrors>
 
 // If either node knows of a dead-letter topic, the records are kept for it.
 void ShareCoordinator::handle(const AcknowledgeSharesV2& request, Done<ItemErrors> done) {
+  const ShareRetryRules own = rules_of(request.request.session.group);
   ShareRetryRules rules = request.rules;
-  if (rules.dead_letter_topic.empty())
-    rules.dead_letter_topic = rules_of(request.request.session.group).dead_letter_topic;
+  if (rules.dead_letter_topic.empty()) rules.dead_letter_topic = own.dead_letter_topic;
+  rules.waiting_max = own.waiting_max;
   acknowledge(request.request, std::move(rules), std::move(done));
 }
 
@@ -282,10 +306,10 @@ void ShareCoordinator::acknowledge(const AcknowledgeShares& request, ShareRetryR
   if (const Status status = check(request.session.group); !status.ok())
     return after.reply(done, request.failed(status));
   const auto entry = entries_.find(request.session.group);
-  entry->second.group.set_rules(std::move(rules));
+  set_rules(entry, std::move(rules));
   ItemErrors result = entry->second.group.acknowledge(request, after);
   if (request.lock_duration > Millis(0)) schedule(entry, Clock::now() + request.lock_duration);
-  store(publish(entry, after), reply_share_items(std::move(result), std::move(done)), after);
+  store_.store(publish(entry, after), reply_share_items(std::move(result), std::move(done)), after);
 }
 
 void ShareCoordinator::handle(const ClaimDeadLetters& request, Done<DeadLetterClaim> done) {
@@ -298,7 +322,7 @@ void ShareCoordinator::handle(const ClaimDeadLetters& request, Done<DeadLetterCl
                 done = std::move(done)](Errc error) {
     done(error == Errc::none ? claim : ClaimDeadLetters::failed({error}));
   };
-  store(publish(entry, after), std::move(reply), after);
+  store_.store(publish(entry, after), std::move(reply), after);
 }
 
 void ShareCoordinator::handle(const AlterShareOffsets& request, Done<ItemErrors> done) {
@@ -320,8 +344,8 @@ void ShareCoordinator::handle(const AlterShareOffsets& request, Done<ItemErrors>
   ItemErrors result;
   for (const CommittedOffset& one : request.starts)
     result.items.push_back(restart(one.partition, one.offset));
-  store(publish(entry, after, {Key{request.group}}),
-        reply_share_items(std::move(result), std::move(done)), after);
+  store_.store(publish(entry, after, {ShareKey{request.group}}),
+               reply_share_items(std::move(result), std::move(done)), after);
 }
 
 void ShareCoordinator::handle(const DeleteShareOffsets& request, Done<ItemErrors> done) {
@@ -336,13 +360,13 @@ void ShareCoordinator::handle(const DeleteShareOffsets& request, Done<ItemErrors
     const bool dropped = id && entry->second.group.drop_topic(*id);
     result.items.push_back(dropped ? Errc::none : Errc::unknown_topic_or_partition);
   }
-  store(publish(entry, after), reply_share_items(std::move(result), std::move(done)), after);
+  store_.store(publish(entry, after), reply_share_items(std::move(result), std::move(done)), after);
 }
 
 // A name stays in use until its deletion is stored.
 bool ShareCoordinator::contains(const std::string& group) const {
   const std::lock_guard lock(mutex_);
-  return entries_.contains(group) || claimed_.contains(group) || unsaved_.contains({group});
+  return entries_.contains(group) || claimed_.contains(group) || store_.is_unsaved({group});
 }
 
 std::vector<GroupDescription> ShareCoordinator::list(const ListGroupPage& request) const {
@@ -371,17 +395,14 @@ std::size_t ShareCoordinator::evict() {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> unused;
   for (const auto& [name, entry] : entries_)
-    if (entry.group.is_unused() && !unsaved_.contains({name})) unused.push_back(name);
+    if (entry.group.is_unused() && !store_.is_unsaved({name})) unused.push_back(name);
   const auto ignore = [](Errc) {};  // retry_writes() repeats a deletion that has failed
   for (const std::string& name : unused) erase(name, ignore, after);
   return unused.size();
 }
 
 void ShareCoordinator::erase(const std::string& group, Done<Errc> done, Deferred& after) {
-  Keys keys;
-  for (auto key = unsaved_.lower_bound({group}); key != unsaved_.end() && key->group == group;
-       ++key)
-    keys.push_back(*key);
+  Keys keys = store_.unsaved_of(group);
   if (const Status status = check(group, true); status.ok()) {
     const auto entry = entries_.find(group);
     entry->second.group.clear();
@@ -400,7 +421,7 @@ void ShareCoordinator::erase(const std::string& group, Done<Errc> done, Deferred
     }
     done(error);
   };
-  store(keys, std::move(finish), after);
+  store_.store(keys, std::move(finish), after);
 }
 
 void ShareCoordinator::rewind(const RewindOffsets& request, const Done<Status>& done) {
@@ -414,8 +435,7 @@ void ShareCoordinator::rewind(const RewindOffsets& request, const Done<Status>& 
     group.rewind(id, request.end);
     const bool moved = !publish(entry, after).empty();
     // The write of an earlier attempt may have failed, or be in progress.
-    Key key{entry->first, id};
-    if (const KeyValue now = encode(key); moved || table_.get(now.key) != now.value)
+    if (ShareKey key{entry->first, id}; moved || !store_.is_saved(key))
       keys.push_back(std::move(key));
     if (!moved) continue;
     after.add([this, request, name = entry->first] {
@@ -429,14 +449,15 @@ void ShareCoordinator::rewind(const RewindOffsets& request, const Done<Status>& 
   const auto reply = [done](Errc error) {
     done(error == Errc::none ? Status() : Status{error, "a share group could not be stored"});
   };
-  store(keys, reply, after);
+  store_.store(keys, reply, after);
 }
 
 void ShareCoordinator::drop_topic(const Uuid& topic_id) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry)
-    if (entry->second.group.drop_topic(topic_id)) store(publish(entry, after), nullptr, after);
+    if (entry->second.group.drop_topic(topic_id))
+      store_.store(publish(entry, after), nullptr, after);
 }
 
 void ShareCoordinator::count(BrokerCounters& counters) const {

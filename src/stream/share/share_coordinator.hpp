@@ -9,8 +9,10 @@
 #include <string>
 #include <vector>
 
+#include "stream/base/finding_board.hpp"
 #include "stream/base/id_budget.hpp"
 #include "stream/share/share_group.hpp"
+#include "stream/share/share_store.hpp"
 #include "stream/table/store.hpp"
 
 namespace varve::inline v0::stream {
@@ -69,17 +71,11 @@ class ShareCoordinator {
   using Entries = std::map<std::string, Entry>;
   using Iterator = Entries::iterator;
 
-  // Of a partition, or of the group itself.
-  struct Key {
-    std::string group{};
-    std::optional<ShareId> id{};
-
-    friend auto operator<=>(const Key&, const Key&) = default;
-  };
-  using Keys = std::vector<Key>;
+  using Keys = ShareStore::Keys;
 
   Status create(const std::string& group);
   ShareRetryRules rules_of(const std::string& group) const;
+  void report(Findings& all) const;
   void acknowledge(const AcknowledgeShares& request, ShareRetryRules rules, Done<ItemErrors> done);
 
   // These require the lock.
@@ -89,8 +85,9 @@ class ShareCoordinator {
   void erase(const std::string& group, Done<Errc> done, Deferred& after);
   void schedule(Iterator entry, Clock::time_point when);
   Keys publish(Iterator entry, Deferred& after, Keys keys = {});
-  KeyValue encode(const Key& key) const;
-  void store(const Keys& keys, Done<Errc> done, Deferred& after);
+  ShareGroup* find_group(const std::string& name);
+  std::int64_t waiting_max(const Entries::value_type& entry, const ShareRetryRules& rules) const;
+  void set_rules(Iterator entry, ShareRetryRules rules);
 
   Context& context_;
   Store& table_;
@@ -100,8 +97,9 @@ class ShareCoordinator {
   mutable std::mutex mutex_;
   Entries entries_;
   std::multiset<std::string> claimed_;  // names of groups that are being created or deleted
-  std::set<Key> unsaved_;               // the store may differ from the memory
+  ShareStore store_{table_, mutex_, [this](const std::string& name) { return find_group(name); }};
   std::size_t partition_count_ = 0;
+  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

@@ -7,7 +7,6 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::int8_t share_retries_version = 2;
 // Waiting dead letters outlast their setting, because this node may only be late to learn of it.
 constexpr std::chrono::minutes dead_letter_grace{1};
 
@@ -33,6 +32,21 @@ std::vector<ShareProgress> ShareGroup::progress() const {
   }
   std::ranges::sort(all, {}, &ShareProgress::partition);
   return all;
+}
+
+std::optional<std::int64_t> ShareGroup::waiting_max() const {
+  return context_.supports(Feature::share_backlogs) ? std::optional(waiting_max_) : std::nullopt;
+}
+
+std::int64_t ShareGroup::most_waiting() const {
+  std::int64_t most = 0;
+  for (const auto& [id, partition] : partitions_) most = std::max(most, partition.waiting());
+  return most;
+}
+
+void ShareGroup::count_memory(const ShareId& id, std::uint64_t size) {
+  if (const auto old = large_.extract(id)) runs_bytes_ -= old.mapped();
+  if (size != 0) runs_bytes_ += large_[id] = size;
 }
 
 void ShareGroup::extend(const std::string& name, const Uuid& topic, std::size_t count) {
@@ -91,7 +105,8 @@ ShareRetry ShareGroup::retry_in(const ShareId& id) const {
 
 SharePosition ShareGroup::position(const ShareId& id, std::int64_t locks_max) const {
   const auto found = partitions_.find(id);
-  return found == partitions_.end() ? SharePosition{id} : found->second.position(id, locks_max);
+  return found == partitions_.end() ? SharePosition{id}
+                                    : found->second.position(id, locks_max, waiting_max());
 }
 
 LocateShares::Reply ShareGroup::positions(const LocateShares& request) const {
@@ -129,6 +144,7 @@ AcquireShares::Reply ShareGroup::acquire(const AcquireShares& request) {
   ShareLock lock{request.session.member, request.session.id, Clock::now() + request.lock_duration,
                  request.deliveries_max};
   ShareDemand demand{request, std::make_shared<ShareLock>(std::move(lock)), request.records_max};
+  demand.waiting_max = waiting_max();
   AcquireShares::Reply reply;
   for (const ShareOffer& offer : request.offers) {
     std::vector<ShareRange>& acquired = reply.items.emplace_back();
@@ -226,8 +242,7 @@ Clock::time_point ShareGroup::next_delay() const {
   auto next = Clock::time_point::max();
   for (const auto& [id, replaced] : touched_) {
     const auto found = partitions_.find(id);
-    if (found != partitions_.end() && found->second.has_retry_state())
-      next = std::min(next, found->second.next_expiry());
+    if (found != partitions_.end()) next = std::min(next, found->second.next_delay());
   }
   return next;
 }
@@ -245,6 +260,7 @@ std::vector<ShareId> ShareGroup::publish(const std::string& name, Deferred& afte
     const auto found = partitions_.find(id);
     if (found == partitions_.end() || found->second.take_change() || replaced)
       changed.push_back(id);
+    count_memory(id, found == partitions_.end() ? 0 : found->second.memory_bytes());
     if (found == partitions_.end()) continue;
     for (const ShareRange& range : found->second.take_discarded()) {
       const TopicPartition of{topics_.at(id.topic), id.partition};
@@ -261,27 +277,25 @@ std::vector<ShareId> ShareGroup::publish(const std::string& name, Deferred& afte
   return changed;
 }
 
-std::optional<std::string> ShareGroup::encode(const ShareId& id) const {
+std::optional<StoredShares> ShareGroup::begin_save(const ShareId& id, std::int64_t& last_pages_id) {
   const auto found = partitions_.find(id);
   if (found == partitions_.end()) return std::nullopt;
-  const bool with_retries = found->second.has_retry_state();
-  WireWriter out;
-  out.i8(with_retries ? share_retries_version : stored_version);
-  found->second.encode(out.string(topics_.at(id.topic)), with_retries);
-  return out.take();
+  StoredShares stored =
+      found->second.begin_save(context_.supports(Feature::share_backlogs), last_pages_id);
+  stored.head.topic = topics_.at(id.topic);
+  return stored;
 }
 
-std::optional<std::string> ShareGroup::decode(const ShareId& id, std::string_view value) {
-  WireReader in(value);
-  const std::int8_t version = in.i8();
-  if (version != stored_version && version != share_retries_version) return std::nullopt;
-  std::string topic = in.string();
+void ShareGroup::end_save(const ShareId& id) {
+  if (const auto found = partitions_.find(id); found != partitions_.end()) found->second.end_save();
+}
+
+void ShareGroup::load(const ShareId& id, StoredShares stored) {
+  topics_[id.topic] = stored.head.topic;
   SharePartition partition(context_.counters, 0, context_.options.environment->random());
-  partition.decode(in, version == share_retries_version, {.now = now_, .now_ms = now_ms_});
-  if (!in.done() || id.partition < 0) return std::nullopt;
+  partition.load(std::move(stored), {.now = now_, .now_ms = now_ms_});
   partitions_.insert_or_assign(id, std::move(partition));
   touch(id);
-  return topics_[id.topic] = std::move(topic);
 }
 
 }  // namespace varve::inline v0::stream

@@ -24,6 +24,8 @@ class ShareGroup {
   std::size_t size() const { return partitions_.size(); }
   std::size_t partition_count(const Uuid& topic) const;
   std::vector<ShareProgress> progress() const;
+  std::uint64_t runs_memory_bytes() const { return runs_bytes_; }  // as of publish()
+  std::int64_t most_waiting() const;                               // in one partition
   bool is_unused() const;  // it has no member, and has started in no partition
 
   // Adds the topic's partitions below `count` that are missing.
@@ -35,6 +37,7 @@ class ShareGroup {
 
   // For the following calls.
   void set_rules(ShareRetryRules rules);
+  void set_waiting_max(std::int64_t count) { waiting_max_ = count; }
 
   void locate(LocateShares request, Done<LocateShares::Reply> done, Deferred& after);
   AcquireShares::Reply acquire(const AcquireShares& request);
@@ -49,10 +52,10 @@ class ShareGroup {
   // Wakes the sessions whose positions have changed, and returns the partitions to store.
   std::vector<ShareId> publish(const std::string& name, Deferred& after);
 
-  // The stored value of a partition; nullopt if the group does not have it.
-  std::optional<std::string> encode(const ShareId& id) const;
-  // Returns the topic's name, or nullopt if the value is malformed.
-  std::optional<std::string> decode(const ShareId& id, std::string_view value);
+  // See SharePartition. Nullopt if the group does not have the partition.
+  std::optional<StoredShares> begin_save(const ShareId& id, std::int64_t& last_pages_id);
+  void end_save(const ShareId& id);
+  void load(const ShareId& id, StoredShares stored);
 
  private:
   struct Waiter {
@@ -63,6 +66,8 @@ class ShareGroup {
   using Waiters = std::map<std::uint64_t, Waiter>;  // by session
 
   SharePartition* touch(const ShareId& id);
+  std::optional<std::int64_t> waiting_max() const;
+  void count_memory(const ShareId& id, std::uint64_t size);
   ShareRetry retry_in(const ShareId& id) const;
   SharePosition position(const ShareId& id, std::int64_t locks_max) const;
   LocateShares::Reply positions(const LocateShares& request) const;
@@ -75,6 +80,7 @@ class ShareGroup {
   std::map<Uuid, std::string> topics_;
   std::map<ShareId, SharePartition> partitions_;
   ShareRetryRules rules_;
+  std::int64_t waiting_max_ = rules_.waiting_max;
   // Of set_rules(). Records that one request releases share it, and so stay one stored range.
   Clock::time_point now_ = Clock::now();
   std::int64_t now_ms_ = context_.now_ms();
@@ -82,7 +88,9 @@ class ShareGroup {
   Clock::time_point next_warning_{};
   std::unique_ptr<CopyFailure> copy_failure_;  // null before the first one
   Waiters waiters_;
-  std::map<ShareId, bool> touched_;  // since publish(); true if it was added or removed
+  std::map<ShareId, std::uint64_t> large_;  // the memory of partitions that have pages
+  std::uint64_t runs_bytes_ = 0;            // its sum
+  std::map<ShareId, bool> touched_;         // since publish(); true if it was added or removed
 };
 
 }  // namespace varve::inline v0::stream

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
-#include <tuple>
+#include <utility>
 
 namespace varve::inline v0::stream {
 namespace {
@@ -18,6 +18,24 @@ void add_share_range(std::vector<ShareRange>& ranges, const ShareRange& next) {
     ranges.push_back(next);
 }
 
+// However wrong a clock is or was, the delay at most begins again.
+void resume_share_delay(ShareRun& run, const ShareRetry& retry) {
+  if (run.phase != SharePhase::delayed) return;
+  const std::int64_t began =
+      std::clamp<std::int64_t>(run.delayed_at_ms, retry.now_ms - run.delay_ms, retry.now_ms);
+  run.held_until = retry.now + Millis(run.delay_ms) - Millis(retry.now_ms - began);
+}
+
+bool are_shares_ordered(const StoredShares& stored) {
+  std::int64_t next = 0;
+  for (const auto& [base, runs] : stored.pages) {
+    if (base < next) return false;
+    next = runs.back().end;
+  }
+  const ShareHead& head = stored.head;
+  return stored.pages.empty() || next <= (head.runs.empty() ? head.end : head.runs.front().begin);
+}
+
 }  // namespace
 
 Millis ShareRetry::delay_after(int deliveries) const {
@@ -26,126 +44,112 @@ Millis ShareRetry::delay_after(int deliveries) const {
   return std::max(first, std::min(doubled, backoff_max));
 }
 
-SharePosition SharePartition::position(const ShareId& id, std::int64_t locks_max) const {
-  for (const auto& [begin, run] : runs_)
-    if (run.is_available()) return {id, begin, history_};
-  return {id, unfinished_ < locks_max ? end_ : SharePosition::full, history_};
+std::int64_t SharePartition::room_for_new(std::int64_t locks_max,
+                                          std::optional<std::int64_t> waiting_max) const {
+  const std::int64_t room =
+      locks_max - runs_.count(ShareState::running) - runs_.count(ShareState::ready);
+  if (!waiting_max) return room - waiting();
+  return waiting() < *waiting_max ? room : 0;
+}
+
+SharePosition SharePartition::position(const ShareId& id, std::int64_t locks_max,
+                                       std::optional<std::int64_t> waiting_max) const {
+  const auto ready = runs_.first(ShareState::ready);
+  if (ready && runs_.count(ShareState::running) < locks_max) return {id, ready->begin, history_};
+  return {id, room_for_new(locks_max, waiting_max) > 0 ? end_ : SharePosition::full, history_};
 }
 
 ShareProgress SharePartition::progress() const {
-  ShareJobs jobs;
-  for (const auto& [begin, run] : runs_) {
-    std::int64_t& waiting = run.is_dead() ? jobs.dead : jobs.delayed;
-    (run.lock ? jobs.running : run.is_available() ? jobs.ready : waiting) += run.end - begin;
-  }
-  return {{}, runs_.empty() ? end_ : runs_.begin()->first, end_, unfinished_, jobs};
+  const ShareJobs jobs{runs_.count(ShareState::ready), runs_.count(ShareState::running),
+                       runs_.count(ShareState::delayed), runs_.count(ShareState::dead)};
+  const auto oldest = runs_.first();
+  return {{}, oldest ? oldest->begin : end_, end_, jobs.ready + jobs.running + waiting(), jobs};
+}
+
+Clock::time_point SharePartition::next_delay() const {
+  const auto run = runs_.next_due();
+  return run ? run->held_until : Clock::time_point::max();
 }
 
 Clock::time_point SharePartition::next_expiry() const {
-  auto next = Clock::time_point::max();
-  for (const auto& [begin, run] : runs_) {
-    if (run.lock) next = std::min(next, run.lock->until);
-    if (run.phase == Phase::delayed) next = std::min(next, run.held_until);
-  }
+  auto next = next_delay();
+  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::running, from);
+       from = run->end)
+    next = std::min(next, run->lock->until);
   return next;
 }
 
-bool SharePartition::has_retry_state() const {
-  return std::ranges::any_of(runs_,
-                             [](const auto& run) { return run.second.phase != Phase::active; });
-}
-
-// Afterwards no run spans `offset`. Returns the first run from there on.
-SharePartition::Iterator SharePartition::split(std::int64_t offset) {
-  const auto next = runs_.lower_bound(offset);
-  if (next == runs_.begin()) return next;
-  Run& before = std::prev(next)->second;
-  if (before.end <= offset) return next;
-  const auto added = runs_.emplace_hint(next, offset, before);
-  before.end = offset;
-  return added;
-}
-
-// This and the next four return the following run.
-SharePartition::Iterator SharePartition::finish(Iterator run) {
+void SharePartition::put(const ShareRun& run) {
   changed_ = true;
-  unfinished_ -= run->second.end - run->first;
-  return runs_.erase(run);
+  runs_.put(run);
 }
 
-SharePartition::Iterator SharePartition::discard(Iterator run) {
-  counters_->share_records_discarded += static_cast<std::uint64_t>(run->second.end - run->first);
-  add_share_range(discarded_, {run->first, run->second.end, run->second.deliveries});
-  return finish(run);
-}
-
-SharePartition::Iterator SharePartition::fail(Iterator run, Phase cause, const ShareRetry& retry) {
-  if (!retry.has_dead_letters) return cause == Phase::rejected ? finish(run) : discard(run);
+void SharePartition::finish(const ShareRun& run) {
   changed_ = true;
-  run->second = {run->second.end, run->second.deliveries, nullptr, cause};
-  return std::next(run);
+  runs_.erase(run);
 }
 
-SharePartition::Iterator SharePartition::release(Iterator run, const ShareRetry& retry,
-                                                 std::optional<Millis> delay) {
-  Run& state = run->second;
-  if (state.deliveries >= state.lock->deliveries_max) return fail(run, Phase::exhausted, retry);
-  changed_ = true;
-  state.lock = nullptr;
+void SharePartition::discard(const ShareRun& run) {
+  counters_->share_records_discarded += static_cast<std::uint64_t>(run.size());
+  add_share_range(discarded_, {run.begin, run.end, run.deliveries});
+  finish(run);
+}
+
+void SharePartition::fail(const ShareRun& run, SharePhase cause, const ShareRetry& retry) {
+  if (retry.has_dead_letters) return put({run.begin, run.end, run.deliveries, cause});
+  cause == SharePhase::rejected ? finish(run) : discard(run);
+}
+
+void SharePartition::release(const ShareRun& run, const ShareRetry& retry,
+                             std::optional<Millis> delay) {
+  if (run.deliveries >= run.lock->deliveries_max) return fail(run, SharePhase::exhausted, retry);
   const Millis wait =
-      std::min(delay.value_or(retry.delay_after(state.deliveries)), ShareRetryRules::delay_max);
-  if (wait > Millis(0)) {
-    state = {state.end,        state.deliveries, nullptr, Phase::delayed,
-             retry.now + wait, retry.now_ms,     wait};
-    counters_->share_records_delayed += static_cast<std::uint64_t>(state.end - run->first);
-  }
-  return std::next(run);
+      std::min(delay.value_or(retry.delay_after(run.deliveries)), ShareRetryRules::delay_max);
+  if (wait <= Millis(0)) return put({run.begin, run.end, run.deliveries});
+  put({run.begin, run.end, run.deliveries, SharePhase::delayed,
+       static_cast<std::int32_t>(wait.count()), retry.now_ms, retry.now + wait});
+  counters_->share_records_delayed += static_cast<std::uint64_t>(run.size());
 }
 
-SharePartition::Iterator SharePartition::judge(Iterator run, ShareVerdict verdict,
-                                               Clock::time_point renewed_until,
-                                               const ShareRetry& retry,
-                                               std::optional<Millis> delay) {
+void SharePartition::judge(ShareRun run, ShareVerdict verdict, Clock::time_point renewed_until,
+                           const ShareRetry& retry, std::optional<Millis> delay) {
   if (verdict == ShareVerdict::renew) {
-    auto renewed = std::make_shared<ShareLock>(*run->second.lock);
+    auto renewed = std::make_shared<ShareLock>(*run.lock);
     renewed->until = renewed_until;
-    run->second.lock = std::move(renewed);
-    return std::next(run);
+    run.lock = std::move(renewed);
+    return put(run);
   }
   if (verdict == ShareVerdict::undo) {
-    --run->second.deliveries;
+    --run.deliveries;
     return release(run, retry, Millis(0));
   }
   if (verdict == ShareVerdict::release) return release(run, retry, delay);
-  const auto count = static_cast<std::uint64_t>(run->second.end - run->first);
+  const auto count = static_cast<std::uint64_t>(run.size());
   if (verdict == ShareVerdict::accept) counters_->share_records_accepted += count;
   if (verdict != ShareVerdict::reject) return finish(run);
   counters_->share_records_rejected += count;
-  return fail(run, Phase::rejected, retry);
+  fail(run, SharePhase::rejected, retry);
 }
 
 // A locked record stays, so that its holder can still acknowledge it.
 void SharePartition::skip(std::int64_t begin, std::int64_t end) {
-  if (begin >= end) return;
-  const auto last = split(end);
-  for (auto run = split(begin); run != last;) {
-    if (run->second.is_dead())
-      run = discard(run);
-    else
-      run = run->second.lock ? std::next(run) : finish(run);
+  for (std::int64_t from = begin; const auto run = runs_.first(from, end); from = run->end) {
+    if (run->state() == ShareState::dead)
+      discard(*run);
+    else if (!run->lock)
+      finish(*run);
   }
   if (end_ < begin || end_ >= end) return;
   end_ = end;
   changed_ = true;
 }
 
-void SharePartition::deliver(Iterator run, ShareDemand& demand, std::vector<ShareRange>& acquired) {
-  auto& [begin, state] = *run;
-  changed_ = true;
-  state.lock = demand.lock;
-  add_share_range(acquired, {begin, state.end, ++state.deliveries});
-  demand.records_left -= state.end - begin;
-  counters_->share_records_delivered += static_cast<std::uint64_t>(state.end - begin);
+void SharePartition::deliver(ShareRun run, ShareDemand& demand, std::vector<ShareRange>& acquired) {
+  run.lock = demand.lock;
+  add_share_range(acquired, {run.begin, run.end, ++run.deliveries});
+  demand.records_left -= run.size();
+  counters_->share_records_delivered += static_cast<std::uint64_t>(run.size());
+  put(run);
 }
 
 // Returns whether more may be acquired. A record's last delivery has no other record with it, so
@@ -153,23 +157,24 @@ void SharePartition::deliver(Iterator run, ShareDemand& demand, std::vector<Shar
 bool SharePartition::acquire_again(const ShareRange& batch, ShareDemand& demand,
                                    std::vector<ShareRange>& acquired) {
   const AcquireShares& request = demand.request;
-  const auto last = split(batch.end);
-  for (auto run = split(batch.begin); run != last;) {
-    const std::int64_t deliveries_left = request.deliveries_max - run->second.deliveries;
-    if (!run->second.is_available()) {
-      ++run;
-    } else if (deliveries_left <= 0) {
-      run = fail(run, Phase::exhausted, demand.retry);
+  while (auto run = runs_.first(ShareState::ready, batch.begin, batch.end)) {
+    const std::int64_t deliveries_left = request.deliveries_max - run->deliveries;
+    const std::int64_t locks_left = request.locks_max - runs_.count(ShareState::running);
+    if (deliveries_left <= 0) {
+      fail(*run, SharePhase::exhausted, demand.retry);
+    } else if (locks_left <= 0) {
+      return false;
     } else if (deliveries_left == 1) {
       if (demand.records_left != request.records_max) return false;
-      split(run->first + 1);
-      deliver(run, demand, acquired);
+      run->end = run->begin + 1;
+      deliver(*run, demand, acquired);
       demand.records_left = 0;
       return false;
     } else {
-      if (request.splits_batches && demand.records_left < run->second.end - run->first)
-        split(run->first + demand.records_left);
-      deliver(run++, demand, acquired);
+      const std::int64_t wanted = std::min(demand.records_left, locks_left);
+      run->end = run->begin +
+                 std::min(run->size(), wanted + (request.splits_batches ? 0 : share_excess_max));
+      deliver(*run, demand, acquired);
       if (demand.records_left <= 0) return false;
     }
   }
@@ -178,14 +183,13 @@ bool SharePartition::acquire_again(const ShareRange& batch, ShareDemand& demand,
 
 void SharePartition::acquire_new(const ShareRange& batch, ShareDemand& demand,
                                  std::vector<ShareRange>& acquired) {
-  const std::int64_t wanted = std::min(demand.records_left, demand.request.locks_max - unfinished_);
+  const std::int64_t wanted =
+      std::min(demand.records_left, room_for_new(demand.request.locks_max, demand.waiting_max));
   if (wanted <= 0 || end_ < batch.begin || end_ >= batch.end) return;
   const std::int64_t count =
       std::min(batch.end - end_, wanted + (demand.request.splits_batches ? 0 : share_excess_max));
-  const auto run = runs_.emplace_hint(runs_.end(), end_, Run{end_ + count});
   end_ += count;
-  unfinished_ += count;
-  deliver(run, demand, acquired);
+  deliver({end_ - count, end_}, demand, acquired);
 }
 
 std::vector<ShareRange> SharePartition::acquire(const ShareOffer& offer, ShareDemand& demand) {
@@ -210,11 +214,9 @@ std::vector<ShareRange> SharePartition::acquire(const ShareOffer& offer, ShareDe
 // As in Kafka, records below the start pass: the acknowledgement may be a repeated one.
 bool SharePartition::holds(const std::string& member, std::int64_t begin, std::int64_t end) const {
   for (std::int64_t next = std::max(begin, progress().start); next < end;) {
-    const auto after = runs_.upper_bound(next);
-    if (after == runs_.begin()) return false;
-    const Run& run = std::prev(after)->second;
-    if (run.end <= next || !run.lock || run.lock->member != member) return false;
-    next = run.end;
+    const auto run = runs_.first(next, end);
+    if (!run || run->begin != next || !run->lock || run->lock->member != member) return false;
+    next = run->end;
   }
   return true;
 }
@@ -228,30 +230,29 @@ Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts&
     next = end;
   }
   changed_ = true;  // a repeated acknowledgement must not succeed before the first is durable
-  for (const auto& [begin, end, verdict] : verdicts.ranges) {
-    const auto last = split(end);
-    for (auto run = split(begin); run != last;)
-      run = judge(run, verdict, renewed_until, retry, verdicts.delay);
-  }
+  for (const auto& [begin, end, verdict] : verdicts.ranges)
+    for (std::int64_t from = begin; const auto run = runs_.first(from, end); from = run->end)
+      judge(*run, verdict, renewed_until, retry, verdicts.delay);
   return Errc::none;
 }
 
 std::uint64_t SharePartition::release_if(const std::function<bool(const ShareLock&)>& has_ended,
                                          const ShareRetry& retry) {
   std::uint64_t count = 0;
-  for (auto run = runs_.begin(); run != runs_.end();) {
-    const bool ends = run->second.lock && has_ended(*run->second.lock);
-    if (ends) count += static_cast<std::uint64_t>(run->second.end - run->first);
-    run = ends ? release(run, retry) : std::next(run);
+  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::running, from);
+       from = run->end) {
+    if (!has_ended(*run->lock)) continue;
+    count += static_cast<std::uint64_t>(run->size());
+    release(*run, retry);
   }
   return count;
 }
 
+// This needs no write, because a stored delay ends by itself.
 bool SharePartition::end_delays(Clock::time_point now) {
   bool ended = false;
-  for (auto& [begin, run] : runs_) {
-    if (run.phase != Phase::delayed || run.held_until > now) continue;
-    run = {run.end, run.deliveries};
+  for (auto run = runs_.next_due(); run && run->held_until <= now; run = runs_.next_due()) {
+    runs_.put({run->begin, run->end, run->deliveries});
     ended = true;
   }
   return ended;
@@ -260,95 +261,96 @@ bool SharePartition::end_delays(Clock::time_point now) {
 DeadLetterClaim SharePartition::claim_dead_letters(const ShareId& id, std::int64_t from,
                                                    Clock::time_point now) {
   DeadLetterClaim claim{.next = {id, from, history_}};
-  for (auto run = split(from);
-       run != runs_.end() && claim.letters.size() < ClaimDeadLetters::letters_max; ++run) {
-    Run& state = run->second;
-    if (!state.is_dead() || state.held_until > now) continue;
-    claim.next.offset = run->first + 1;
-    split(claim.next.offset);
-    state.held_until = now + ClaimDeadLetters::duration;
-    claim.letters.push_back({run->first, state.deliveries, state.phase == Phase::rejected});
+  for (; auto run = runs_.first(ShareState::dead, from); from = run->end) {
+    if (run->held_until > now) continue;
+    const std::int64_t room =
+        std::int64_t{ClaimDeadLetters::letters_max} - std::ssize(claim.letters);
+    if (room == 0) break;
+    claim.next.offset = run->end = run->begin + std::min(run->size(), room);
+    run->held_until = now + ClaimDeadLetters::duration;
+    runs_.put(*run);
+    for (std::int64_t offset = run->begin; offset < run->end; ++offset)
+      claim.letters.push_back({offset, run->deliveries, run->phase == SharePhase::rejected});
   }
   return claim;
 }
 
-// Within one history, a record that was claimed is a run by itself.
 void SharePartition::settle(const DeadLetterClaim& claim) {
   if (claim.next.history != history_) return;
   for (const DeadLetter& letter : claim.letters) {
-    const auto run = runs_.find(letter.offset);
-    if (run == runs_.end() || !run->second.is_dead()) continue;
-    run->second.held_until = {};
+    if (letter.offset >= end_) continue;
+    auto run = runs_.first(ShareState::dead, letter.offset, letter.offset + 1);
+    if (!run) continue;
     if (letter.is_copied) {
       ++counters_->share_dead_letters;
-      finish(run);
+      finish(*run);
     } else if (letter.is_gone) {
-      discard(run);
+      discard(*run);
+    } else {
+      run->held_until = {};
+      runs_.put(*run);
     }
   }
 }
 
 bool SharePartition::discard_dead_letters() {
-  const std::int64_t before = unfinished_;
-  for (auto run = runs_.begin(); run != runs_.end();)
-    run = run->second.is_dead() ? discard(run) : std::next(run);
-  return unfinished_ != before;
+  const bool has_some = runs_.count(ShareState::dead) != 0;
+  while (const auto run = runs_.first(ShareState::dead)) discard(*run);
+  return has_some;
 }
 
 void SharePartition::rewind(std::int64_t end) {
   ++history_;
   // Claims from the old history cannot be settled, so nobody should wait for them to expire.
-  for (auto& [begin, run] : runs_)
-    if (run.is_dead()) run.held_until = {};
+  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::dead, from); from = run->end)
+    if (run->held_until != Clock::time_point())
+      runs_.put({run->begin, run->end, run->deliveries, run->phase});
   if (end_ <= end) return;
-  for (auto run = split(end); run != runs_.end();) run = finish(run);
+  runs_.truncate(std::max<std::int64_t>(end, 0));
   end_ = end;
   changed_ = true;
 }
 
-void SharePartition::encode(WireWriter& out, bool with_retries) const {
-  const auto stored = [](const Run& run) {
-    return std::tie(run.deliveries, run.phase, run.delayed_at_ms, run.delay);
-  };
-  std::vector<std::pair<std::int64_t, const Run*>> ranges;  // the first offset and the last run
-  for (const auto& [begin, run] : runs_) {
-    if (!ranges.empty() && ranges.back().second->end == begin &&
-        stored(*ranges.back().second) == stored(run))
-      ranges.back().second = &run;
-    else
-      ranges.emplace_back(begin, &run);
+StoredShares SharePartition::begin_save(bool may_page, std::int64_t& last_pages_id) {
+  StoredShares stored{{.end = end_}};
+  const bool begins_pages = !pages_id_ && may_page && runs_.has_pages();
+  if (begins_pages) pages_id_ = ++last_pages_id;
+  if (pages_id_) {
+    stored.pages = runs_.begin_save(begins_pages);
+    stored.pages_id = pages_id_;
+    if (!runs_.has_pages()) pages_id_.reset();
+  } else {
+    for (const auto& [base, runs] : runs_.pages())
+      stored.head.runs.insert(stored.head.runs.end(), runs.begin(), runs.end());
+    runs_.forget_changes();
   }
-  out.i64(end_).count(ranges.size());
-  for (const auto& [begin, run] : ranges) {
-    out.i64(begin).i64(run->end).i16(run->deliveries);
-    if (with_retries) out.i8(static_cast<std::int8_t>(run->phase));
-    if (run->phase == Phase::delayed)
-      out.i64(run->delayed_at_ms).i32(static_cast<std::int32_t>(run->delay.count()));
-  }
+  stored.head.pages_id = pages_id_;
+  stored.head.runs.insert(stored.head.runs.end(), runs_.tail().begin(), runs_.tail().end());
+  return stored;
 }
 
-void SharePartition::decode(WireReader& in, bool with_retries, const ShareRetry& retry) {
-  end_ = in.i64();
-  if (end_ < SharePosition::unstarted) return in.fail();
+void SharePartition::load(StoredShares stored, const ShareRetry& retry) {
+  end_ = stored.head.end;
+  for (auto& [base, runs] : stored.pages)
+    for (ShareRun& run : runs) resume_share_delay(run, retry);
+  std::vector<ShareRun>& loose = stored.head.runs;
+  for (ShareRun& run : loose) resume_share_delay(run, retry);
+  if (are_shares_ordered(stored)) {
+    pages_id_ = stored.head.pages_id;
+    runs_ = ShareRuns(std::move(stored.pages));
+  } else {
+    // A salvaged table may lack writes. All that any value has stays unfinished, in new pages.
+    for (const auto& [base, runs] : stored.pages)
+      loose.insert(loose.end(), runs.begin(), runs.end());
+    std::ranges::stable_sort(loose, {}, &ShareRun::begin);
+  }
   std::int64_t next = 0;
-  for (std::size_t left = in.count(); left > 0; --left) {
-    const ShareRange one{in.i64(), in.i64(), in.i16()};
-    if (one.begin < next || one.end <= one.begin || one.end > end_ || one.deliveries < 0)
-      return in.fail();
-    Run& run = runs_[one.begin] = {one.end, one.deliveries};
-    if (with_retries) run.phase = static_cast<Phase>(in.i8());
-    if (run.phase < Phase::active || run.phase > Phase::rejected) return in.fail();
-    if (run.phase == Phase::delayed) {
-      run.delayed_at_ms = in.i64();
-      run.delay = Millis(in.i32());
-      if (run.delay <= Millis(0)) return in.fail();
-      // However wrong a clock is or was, the delay at most begins again.
-      const std::int64_t began = std::clamp<std::int64_t>(
-          run.delayed_at_ms, retry.now_ms - run.delay.count(), retry.now_ms);
-      run.held_until = retry.now + run.delay - Millis(retry.now_ms - began);
-    }
-    unfinished_ += one.end - one.begin;
-    next = one.end;
+  for (ShareRun& run : loose) {
+    run.begin = std::max(run.begin, next);
+    run.end = std::min(run.end, end_);
+    if (run.size() <= 0) continue;
+    runs_.put(run);
+    next = run.end;
   }
 }
 

@@ -3,24 +3,18 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "stream/api/counters.hpp"
 #include "stream/api/shares.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/format/wire.hpp"
+#include "stream/share/share_format.hpp"
+#include "stream/share/share_runs.hpp"
 
 namespace varve::inline v0::stream {
-
-struct ShareLock {
-  std::string member{};
-  std::uint64_t session = 0;
-  Clock::time_point until{};
-  std::int64_t deliveries_max = 0;
-};
 
 // A group's ShareRetryRules for one partition at one moment.
 struct ShareRetry {
@@ -39,19 +33,26 @@ struct ShareDemand {
   std::shared_ptr<const ShareLock> lock{};
   std::int64_t records_left = 0;
   ShareRetry retry{};
+  std::optional<std::int64_t> waiting_max{};  // see SharePartition
 };
 
 // Records from `end_` on have never been delivered. One below it is finished unless it is in a run.
-// It does no I/O and has no mutex.
+// Delayed records and dead letters wait. At `waiting_max` of them no new record is delivered; without
+// that budget they count as locks. It does no I/O and has no mutex.
 class VARVE_EXPORT SharePartition {
  public:
   SharePartition(Counters& counters, std::int64_t start, std::uint64_t history)
       : counters_(&counters), end_(start), history_(history) {}
 
-  SharePosition position(const ShareId& id, std::int64_t locks_max) const;
+  SharePosition position(const ShareId& id, std::int64_t locks_max,
+                         std::optional<std::int64_t> waiting_max = {}) const;
   ShareProgress progress() const;
+  std::int64_t waiting() const {
+    return runs_.count(ShareState::delayed) + runs_.count(ShareState::dead);
+  }
+  std::uint64_t memory_bytes() const { return runs_.memory_bytes(); }
+  Clock::time_point next_delay() const;   // when the first one ends
   Clock::time_point next_expiry() const;  // of a lock or a delay
-  bool has_retry_state() const;           // a delayed record or a dead letter
 
   std::vector<ShareRange> acquire(const ShareOffer& offer, ShareDemand& demand);
   Errc acknowledge(const std::string& member, const ShareVerdicts& verdicts,
@@ -75,39 +76,24 @@ class VARVE_EXPORT SharePartition {
   // Since the last call: records skipped at their delivery limit, and dead letters without a copy.
   std::vector<ShareRange> take_discarded() { return std::exchange(discarded_, {}); }
 
-  // Locks and claims are not stored. `with_retries` selects version 2.
-  void encode(WireWriter& out, bool with_retries) const;
-  void decode(WireReader& in, bool with_retries, const ShareRetry& retry);
+  // What to store, without the topic's name, locks and claims. Unless `may_page` or it has stored
+  // pages, all runs are in the head. New pages take the id after `last_pages_id`.
+  StoredShares begin_save(bool may_page, std::int64_t& last_pages_id);
+  void end_save() { runs_.end_save(); }  // see ShareRuns
+  void load(StoredShares stored, const ShareRetry& retry);
 
  private:
-  // These numbers are stored. The last two are dead letters.
-  enum class Phase : std::int8_t { active, delayed, exhausted, rejected };
-
-  struct Run {
-    std::int64_t end = 0;
-    std::int16_t deliveries = 0;
-    std::shared_ptr<const ShareLock> lock{};  // only while it is active
-    Phase phase = Phase::active;
-    Clock::time_point held_until{};  // by its delay, or by a claim
-    std::int64_t delayed_at_ms = 0;
-    Millis delay{0};
-
-    bool is_available() const { return !lock && phase == Phase::active; }
-    bool is_dead() const { return phase >= Phase::exhausted; }
-  };
-  using Runs = std::map<std::int64_t, Run>;  // by first offset
-  using Iterator = Runs::iterator;
-
-  Iterator split(std::int64_t offset);
-  Iterator finish(Iterator run);
-  Iterator discard(Iterator run);
-  Iterator fail(Iterator run, Phase cause, const ShareRetry& retry);
-  Iterator release(Iterator run, const ShareRetry& retry, std::optional<Millis> delay = {});
-  Iterator judge(Iterator run, ShareVerdict verdict, Clock::time_point renewed_until,
-                 const ShareRetry& retry, std::optional<Millis> delay);
+  std::int64_t room_for_new(std::int64_t locks_max, std::optional<std::int64_t> waiting_max) const;
+  void put(const ShareRun& run);
+  void finish(const ShareRun& run);
+  void discard(const ShareRun& run);
+  void fail(const ShareRun& run, SharePhase cause, const ShareRetry& retry);
+  void release(const ShareRun& run, const ShareRetry& retry, std::optional<Millis> delay = {});
+  void judge(ShareRun run, ShareVerdict verdict, Clock::time_point renewed_until,
+             const ShareRetry& retry, std::optional<Millis> delay);
   bool holds(const std::string& member, std::int64_t begin, std::int64_t end) const;
   void skip(std::int64_t begin, std::int64_t end);
-  void deliver(Iterator run, ShareDemand& demand, std::vector<ShareRange>& acquired);
+  void deliver(ShareRun run, ShareDemand& demand, std::vector<ShareRange>& acquired);
   bool acquire_again(const ShareRange& batch, ShareDemand& demand,
                      std::vector<ShareRange>& acquired);
   void acquire_new(const ShareRange& batch, ShareDemand& demand, std::vector<ShareRange>& acquired);
@@ -115,8 +101,8 @@ class VARVE_EXPORT SharePartition {
   Counters* counters_;
   std::int64_t end_;  // or SharePosition::unstarted
   std::uint64_t history_;
-  Runs runs_;
-  std::int64_t unfinished_ = 0;  // offsets in the runs
+  ShareRuns runs_;
+  std::optional<std::int64_t> pages_id_;
   bool changed_ = false;
   std::vector<ShareRange> discarded_;
 };

@@ -79,9 +79,39 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
       const bool is_readable = one.offset >= 0 && std::ranges::count(beyond_end_, one) == 0;
       if (starts ? one.offset != SharePosition::unstarted : !is_readable) continue;
       reading_.push_back(one);
-      wanted.push_back({*partition, one.offset});
+      wanted.push_back({*partition, one.offset, read_bytes_at(one)});
     }
     starts ? start(wanted) : read(std::move(wanted), std::move(located.items));
+  }
+
+  std::int32_t read_bytes_at(const SharePosition& from) const {
+    const std::lock_guard lock(session_->retries_mutex_);
+    Retries& known = session_->retries_[from.id];
+    if (known.history != from.history) known = {from.history};
+    known.delivered = std::max(known.delivered, from.offset);
+    if (from.offset == known.delivered && !known.is_behind) return FetchPartition().bytes_max;
+    return std::max(known.read_bytes, std::min(request_.bytes_min, FetchPartition().bytes_max));
+  }
+
+  // The next retry reads a few times what this one has needed, so its cost does not depend on the
+  // records behind it. Many retries that are close together make the reads grow again.
+  void adapt_retry_size(const SharePosition& from, Bytes batches,
+                        const std::vector<ShareRange>& acquired) const {
+    constexpr std::int64_t retry_bytes_min = 4 << 10;
+    const std::lock_guard lock(session_->retries_mutex_);
+    Retries& known = session_->retries_[from.id];
+    const auto last =
+        std::ranges::find_if(acquired.rbegin(), acquired.rend(),
+                             [](const ShareRange& one) { return one.deliveries > 1; });
+    if (last == acquired.rend()) {
+      known.delivered = std::max(known.delivered, acquired.back().end);
+      known.is_behind = false;
+      return;
+    }
+    known.is_behind = from.offset >= known.delivered;
+    known.read_bytes = static_cast<std::int32_t>(std::clamp<std::int64_t>(
+        4 * static_cast<std::int64_t>(size_of_batches_below(batches, last->end)), retry_bytes_min,
+        FetchPartition().bytes_max));
   }
 
   void start(const std::vector<FetchPartition>& partitions) {
@@ -203,6 +233,7 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
     reply.items.resize(offered_.size());
     for (std::size_t i = 0; i < offered_.size(); ++i) {
       if (reply.items[i].empty()) continue;
+      adapt_retry_size(reading_[i], offered_[i], reply.items[i]);
       Buffer batches = acquired_batches(offered_[i], reply.items[i]);
       result.items.push_back({reading_[i].id, {}, std::move(reply.items[i]), std::move(batches)});
     }
@@ -294,6 +325,7 @@ void ShareSession::acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors
   if (items.empty() && !closed_) return done({});
   const GroupSettings now = settings();
   ShareRetryRules rules = now.retry_rules();
+  rules.waiting_max = ShareRetryRules().waiting_max;  // the coordinator uses its own
   bool has_retries = rules != ShareRetryRules();
   std::vector<ShareId> failed;
   for (const ShareVerdicts& item : items) {

@@ -4,7 +4,9 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -76,6 +78,16 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
   Cancel cancel_;
   std::atomic<bool> closed_{false};
   std::atomic<std::int32_t> read_bytes_{read_bytes_max};  // follows what a fetch can acquire
+
+  // A read below `delivered` is for retries, and passes records that are finished or waiting.
+  struct Retries {
+    std::uint64_t history = 0;
+    std::int64_t delivered = 0;  // the greatest position that this session has seen
+    bool is_behind = false;      // that position was a retry too
+    std::int32_t read_bytes = FetchPartition().bytes_max;
+  };
+  std::mutex retries_mutex_;
+  std::map<ShareId, Retries> retries_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -136,7 +136,10 @@ void Table::commit(std::span<Write> writes) {
     if (one.changes.empty()) continue;
     // Reopening would discard the writes that are appended but not applied yet.
     auto written = appended ? Result<void>() : make_writable();
-    if (written) written = append(one.changes);
+    if (written) {
+      written = append(one.changes);
+      if (!written && failed_) doubt(one.changes);
+    }
     if (!written && written.error() == varve::Errc::no_space) context_.disk->request_measurement();
     if (!written) one.status = to_status(written.error());
     appended = appended || written.has_value();
@@ -146,6 +149,7 @@ void Table::commit(std::span<Write> writes) {
     unsynced = synced.error();
   }
   for (Write& one : writes) {
+    if (unsynced && one.status.ok()) doubt(one.changes);
     if (unsynced && !one.changes.empty()) one.status = to_status(*unsynced);
     if (one.status.code == Errc::storage_error) ++context_.counters.storage_errors;
     if (!one.status.ok()) continue;
@@ -156,13 +160,31 @@ void Table::commit(std::span<Write> writes) {
   if (appended && !failed_ && values_.needs_rewrite(log_bytes_)) (void)rewrite();
 }
 
+void Table::doubt(const Changes& failed) {
+  std::vector<std::string>& keys = doubtful_.emplace_back();
+  for (const KeyValue& change : failed) keys.push_back(change.key);
+}
+
+// Each in one batch, because a crash during the rewrite would undo only a part of a write.
+Result<void> Table::undo_doubtful() {
+  for (const std::vector<std::string>& keys : doubtful_) {
+    Changes undo;
+    for (const std::string& key : keys) undo.push_back({key, values_.get(key)});
+    auto appended = undo.empty() ? Result<void>() : append(undo);
+    if (!appended && to_status(appended.error()).code != Errc::message_too_large) return appended;
+  }
+  return {};
+}
+
 // A failed write may have reached the disk. Rewriting the table from memory undoes it.
 Result<void> Table::make_writable() {
   if (closed_) return closed_status().error();
   if (failed_) log_.reset();
   if (!log_) VARVE_TRY(open_log(true));
+  if (failed_) VARVE_TRY(undo_doubtful());
   if (failed_) VARVE_TRY(rewrite());
   failed_ = false;
+  doubtful_.clear();
   if (registry_ == nullptr || registry_->get(registry_key(folder_))) return {};
   return registry_->write_now({{registry_key(folder_), WireWriter::versioned().take()}}).result();
 }

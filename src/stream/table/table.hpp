@@ -54,6 +54,8 @@ class VARVE_EXPORT Table final : public Store {
   void go_offline(std::string_view violated_rule) override;
   Result<void> open_log(bool create);
   Result<void> replay();
+  void doubt(const Changes& failed);
+  Result<void> undo_doubtful();
   Result<void> make_writable();
   Result<void> append(std::span<const KeyValue> changes);
   Result<void> rewrite();
@@ -68,6 +70,7 @@ class VARVE_EXPORT Table final : public Store {
   std::mutex io_mutex_;  // for the log, and to change `values_`
   std::optional<Log> log_;
   bool failed_ = false;
+  std::vector<std::vector<std::string>> doubtful_;  // the keys of each write that has failed
   bool closed_ = false;
   std::uint64_t log_bytes_ = 0;
 

@@ -118,6 +118,12 @@ TEST_CASE("routing: the calls and values of share groups keep their encoding",
   const DeadLetterClaim claim{why, at, {{7, 8, true, false, true}}};
   add("claim", ClaimDeadLetters{session, {at.id}, claim}, claim);
   cluster::check_golden(samples, "shares_v2.txt");
+
+  samples.clear();
+  const ShareProgress counted{{"t", 3}, 4, 5, 6, ShareJobs{7, 8, 9, 10}};
+  add("describe", DescribeShareGroupV2{{"g"}},
+      {{why, 1, {{"m", 2, "c", "h", "r", {"t"}, assigned}}, {counted}}});
+  cluster::check_golden(samples, "shares_level4.txt");
 }
 
 }  // namespace
