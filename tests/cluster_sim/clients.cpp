@@ -227,7 +227,14 @@ void check_accepted(World& world, Broker& broker, PartitionId in) {
   for (const auto& [offset, one] : partition.records)
     if (world.ledger.record(one).accepted_at != simos::never) accepted.push_back(offset);
   count("check.accepted");
-  world.durability.check_entry(share_promise("workers", topic->id, partition.index, accepted));
+  TablePromise promise = share_promise("workers", topic->id, partition.index, accepted);
+  bool has_pages = false;
+  promise.part_holds = [&, holds = promise.part_holds](auto key, auto value) {
+    has_pages = true;
+    return holds(key, value);
+  };
+  world.durability.check_entry(promise);
+  if (has_pages) count("check.share_pages");
 }
 
 Result<void> share(World& world, Broker& broker, int node) {

@@ -1,6 +1,5 @@
 #include "cluster_sim/promises.hpp"
 
-#include "cluster_sim/timeline.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/share/share_format.hpp"
 
@@ -84,7 +83,6 @@ TablePromise share_promise(const std::string& group, const stream::Uuid& topic,
   const auto pages = [](std::string_view head) -> std::optional<std::string> {
     const auto id = stream::ShareHead::pages_id_in(head);
     if (!id) return std::nullopt;
-    count("check.share_pages");
     return stream::SharePageKey::prefix(*id);
   };
   const auto page_holds = [offsets = std::move(offsets)](std::string_view key,
