@@ -1,6 +1,8 @@
 #include "broker_tools.hpp"
 
+#include <algorithm>
 #include <functional>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -17,19 +19,6 @@
 
 namespace varve::cli {
 
-Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes,
-                       std::optional<std::uint64_t> received_bytes) {
-  Json json{{"logs", logs}, {"bytes", size_bytes}};
-  std::string line = fmt::format("{} {} logs, {} bytes", command.to.string(), logs, size_bytes);
-  if (received_bytes) {
-    json["bytes_received"] = *received_bytes;
-    line += fmt::format(" ({} received)", *received_bytes);
-  }
-  Output output;
-  output.line(command.json ? json.dump() : line);
-  return output.finish(Exit::ok);
-}
-
 #ifdef VARVE_CLI_STREAM
 
 namespace {
@@ -43,7 +32,56 @@ auto with_progress_line(const char* doing, const auto& work) {
   return work([&](std::uint64_t done, std::uint64_t) { line.update(done); });
 }
 
+using Omissions = std::vector<stream::BackupOmission>;
+
+Json json_of_omission(const stream::BackupOmission& one) {
+  return {{"folder", one.folder},
+          {"begin", one.offsets.begin.value},
+          {"end", one.offsets.end.value},
+          {"certain", one.is_certain}};
+}
+
+void print_omissions(const Omissions& all, Output& output) {
+  for (const stream::BackupOmission& one : all) {
+    output.line(fmt::format("{} {}: the archived offsets [{}, {})",
+                            one.is_certain ? "lacks    " : "may lack ", one.folder,
+                            one.offsets.begin.value, one.offsets.end.value));
+  }
+}
+
+void warn_of_omissions(const std::filesystem::path& directory, const Omissions& all) {
+  if (all.empty()) return;
+  complain(fmt::format(
+      "warning: {} {} records of {} tiered partition(s) that are only in the object store, where "
+      "retention or a deletion can remove them; 'varve backup --include-archived' takes a complete "
+      "backup of a running broker",
+      directory.string(), all.front().is_certain ? "lacks" : "may lack", all.size()));
+}
+
 }  // namespace
+
+Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes,
+                       std::optional<std::uint64_t> received_bytes) {
+  // A node of a cluster no longer says what its backup lacked.
+  const bool is_node = stream::directory_kind(command.to) == stream::DirectoryKind::node;
+  const auto omissions = stream::backup_omissions(is_node ? command.from : command.to);
+  if (!omissions) return fail(omissions.error());
+  Json json{{"logs", logs}, {"bytes", size_bytes}};
+  std::string line = fmt::format("{} {} logs, {} bytes", command.to.string(), logs, size_bytes);
+  if (received_bytes) {
+    json["bytes_received"] = *received_bytes;
+    line += fmt::format(" ({} received)", *received_bytes);
+  }
+  json["lacks"] = Json::array();
+  for (const stream::BackupOmission& one : *omissions)
+    json["lacks"].push_back(json_of_omission(one));
+  Output output;
+  output.line(command.json ? json.dump(-1, ' ', false, Json::error_handler_t::replace) : line);
+  if (!command.json) print_omissions(*omissions, output);
+  const Exit printed = output.finish(Exit::ok);
+  warn_of_omissions(command.to, *omissions);
+  return printed;
+}
 
 std::optional<Exit> copy_if_broker(const CopyCommand& command) {
   if (!is_whole_broker(command.from)) return std::nullopt;
@@ -58,6 +96,8 @@ std::optional<Exit> verify_if_broker(const LookCommand& command) {
   const auto all = with_progress_line("logs verified",
                                       std::bind_front(stream::verify_broker, command.directory));
   if (!all) return fail(all.error());
+  const auto omissions = stream::backup_omissions(command.directory);
+  if (!omissions) return fail(omissions.error());
   Output output;
   std::uint64_t records = 0;
   std::uint64_t damaged = 0;
@@ -67,6 +107,8 @@ std::optional<Exit> verify_if_broker(const LookCommand& command) {
     if (command.json) {
       Json json = json_of(report);
       json["folder"] = folder;
+      const auto omitted = std::ranges::find(*omissions, folder, &stream::BackupOmission::folder);
+      if (omitted != omissions->end()) json["lacks"] = json_of_omission(*omitted);
       output.line(json.dump(-1, ' ', false, Json::error_handler_t::replace));
       continue;
     }
@@ -75,10 +117,12 @@ std::optional<Exit> verify_if_broker(const LookCommand& command) {
     for (const Damage& one : report.torn) output.line("torn      " + folder + ": " + to_text(one));
   }
   if (!command.json) {
+    print_omissions(*omissions, output);
     output.line(fmt::format("verified  {} records in {} logs", records, all->size()));
     output.line(damaged == 0 ? "intact" : "not intact");
   }
   const Exit printed = output.finish(Exit::ok);
+  warn_of_omissions(command.directory, *omissions);
   if (damaged == 0) return printed;
   const bool is_node = stream::directory_kind(command.directory) == stream::DirectoryKind::node;
   complain(fmt::format("{0} has {1} damaged log(s); {2}, or run 'varve salvage {0}'",

@@ -15,6 +15,7 @@ std::optional<Exit> copy_if_broker(const CopyCommand& command);
 std::optional<Exit> verify_if_broker(const LookCommand& command);
 std::optional<Exit> salvage_if_broker(const std::filesystem::path& directory);
 
+// Also says what the copy lacks. Only in a build with a broker.
 Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes,
                        std::optional<std::uint64_t> received_bytes = {});
 

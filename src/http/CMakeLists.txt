@@ -45,6 +45,7 @@ set(sources
     handlers/topic_changes.cpp
     handlers/topics.cpp
     handlers/transactions.cpp
+    handlers/disk.cpp
     handlers/users.cpp
     json_actions.cpp
     admission.cpp

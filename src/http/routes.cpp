@@ -36,6 +36,7 @@ constexpr Route route_table[] = {
     {"POST", "/v1/groups/{group}/reset/preview", "preview_group_reset", preview_group_reset},
     {"GET", "/v1/groups/{group}/offsets", "get_offsets", get_offsets},
     {"POST", "/v1/groups/{group}/offsets", "commit_offsets", commit_offsets},
+    {"GET", "/v1/disk", "get_disk", get_disk},
     {"GET", "/v1/transactions", "list_transactions", list_transactions},
     {"POST", "/v1/transactions/{transaction}/abort", "abort_transaction", abort_transaction,
      "start_time_ms"},

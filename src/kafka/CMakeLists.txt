@@ -16,6 +16,7 @@ set(sources
     handlers/configs.cpp
     handlers/consumer_groups.cpp
     handlers/diagnostics.cpp
+    handlers/disk.cpp
     handlers/features.cpp
     handlers/fetch.cpp
     handlers/groups.cpp

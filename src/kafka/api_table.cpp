@@ -114,7 +114,8 @@ std::span<const ApiEntry> api_table() {
       entries.push_back({Request::api, make_call_of<TypedCall<Request>>});
     };
     wire::Requests::for_each(add);
-    wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest>::for_each(add);
+    wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest,
+                      wire::VarveDiskRequest>::for_each(add);
     wire::DiagnosticRequests::for_each(add);
     return entries;
   }());

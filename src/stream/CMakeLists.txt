@@ -22,9 +22,12 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
+    backup/archive_download.cpp
     backup/backup_client.cpp
+    backup/backup_contents.cpp
     backup/backup_relay.cpp
     backup/backup_server.cpp
+    backup/backup_server_holds.cpp
     backup/backup_tables.cpp
     backup/backup_target.cpp
     backup/broker_directory.cpp
@@ -34,7 +37,7 @@ set(sources
     backup/file_download.cpp
     backup/file_outline.cpp
     backup/log_download.cpp
-    backup/partition_hold.cpp
+    backup/partition_copy.cpp
     backup/prepared_log.cpp
     backup/take_backup.cpp
     base/broker_clock.cpp
@@ -111,6 +114,8 @@ set(sources
     partition/local_partition_open.cpp
     partition/partition.cpp
     partition/partition_compaction.cpp
+    partition/partition_holding.cpp
+    partition/partition_holds.cpp
     partition/partition_log.cpp
     partition/partition_reader.cpp
     partition/partition_space.cpp
@@ -188,6 +193,7 @@ if(TARGET varve_tier)
     tiering/object_deleter.cpp
     tiering/object_times.cpp
     tiering/overdue_retention.cpp
+    tiering/sign_of_life.cpp
     tiering/store_owner.cpp
     tiering/tier_manager.cpp
     tiering/tier_records.cpp

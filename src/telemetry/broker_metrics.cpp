@@ -1,5 +1,6 @@
 #include "telemetry/broker_metrics.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <future>
@@ -67,12 +68,14 @@ class Scrape {
       : series_max_(options.series_max),
         deadline_(std::chrono::steady_clock::now() + options.timeout) {
     if (series_max_ == 0) return;
+    service.direct().describe_disk(completing(disk_));
     // A node of a cluster reports the partitions that it leads, and groups if it coordinates them.
     ask_topics(service.direct());
     ask_groups(service);
   }
 
   void write(PrometheusText& text) {
+    add_holds();
     add_topics();
     add_groups();
     for (Family& one : families_) {
@@ -136,6 +139,23 @@ class Scrape {
 
   static std::string with_partition(const std::string& labels, std::int32_t partition) {
     return labels + ',' + prometheus_label("partition", std::to_string(partition));
+  }
+
+  void add_holds() {
+    Family& size = family("hold_bytes", "Bytes on disk that holds of one kind keep.");
+    Family& age = family("hold_age_seconds", "Age of the oldest hold of one kind.");
+    if (!disk_.valid() || !arrives(disk_)) return;
+    std::map<stream::HoldKind, stream::Hold> kinds;
+    for (const stream::Hold& one : disk_.get().holds) {
+      stream::Hold& sum = kinds[one.kind];
+      sum.bytes += one.bytes;
+      sum.age = std::max(sum.age, one.age);
+    }
+    for (const auto& [kind, sum] : kinds) {
+      const std::string label = prometheus_label("kind", stream::rule_of(kind).name);
+      size.add(label, sum.bytes);
+      if (sum.age) age.add(label, sum.age->count() / 1000);
+    }
   }
 
   void add_topics() {
@@ -214,6 +234,7 @@ class Scrape {
 
   const std::size_t series_max_;
   const std::chrono::steady_clock::time_point deadline_;
+  std::future<stream::DiskReport> disk_;
   std::vector<Topic> topics_;
   std::vector<Group> groups_;
   std::deque<Family> families_;

@@ -7,9 +7,10 @@
 #include "cluster/metadata/backup_metadata.hpp"
 #include "cluster/routing/calls.hpp"
 #include "cluster/test_cluster.hpp"
+#include "stream/backup/backup_contents.hpp"
 #include "stream/backup/backup_messages.hpp"
 #include "stream/backup/file_outline.hpp"
-#include "stream/backup/partition_hold.hpp"
+#include "stream/backup/partition_copy.hpp"
 #include "stream/node/node_service.hpp"
 #include "varve/cluster/restore.hpp"
 #include "varve/memory_storage.hpp"
@@ -30,7 +31,10 @@ struct BackupCopy final : stream::ServiceCalls {
 
 // One node is a single broker.
 struct BackupSource final : stream::ServiceCalls {
-  explicit BackupSource(std::int32_t size) : nodes(size) {
+  explicit BackupSource(std::int32_t size, std::optional<stream::Millis> spread = {})
+      : nodes(size) {
+    for (std::int32_t id = 1; spread && id <= size; ++id)
+      nodes.node(id).options.snapshot_spread = *spread;
     TestCluster::Node& first = nodes.node(1);
     if (size == 1) {
       first.broker.emplace(stream::Broker::open(first.directory, first.broker_options).value());
@@ -88,6 +92,17 @@ struct BackupSource final : stream::ServiceCalls {
     return directory /
            stream::Partition::folder_name({"t", 0}, service().catalog().topic("t")->id) /
            "00000000000000000000.log";
+  }
+
+  std::filesystem::path own_first_segment() {
+    return first_segment(nodes.node(nodes.size() == 1 ? 1 : nodes.leader("t")).directory);
+  }
+  bool is_held(const stream::TopicPartition& id) {
+    return dynamic_cast<stream::NodeService&>(service().direct())
+        .node()
+        .find_partition(id)
+        ->holds()
+        .has_backup();
   }
 
   // Writes `id` to both partitions of "t", and the offset 1 for the group `id`.
@@ -173,13 +188,27 @@ TEST_CASE("backup: records stay until they are copied") {
       for (int i = 0; i < 20; ++i)
         source.produce(stream::batch_of({std::string(4000, 'k')}), {topic, 0});
     REQUIRE(comes_true([&] { return is_cleaned("control"); }));
-    CHECK(source.ask(stream::DeleteRecords{{"t", 0}}).status.code ==
-          stream::Errc::policy_violation);
   };
   source.back_up(BackupAction::prepare, "t", overwrite).value();
   CHECK(source.attempts == 1);
   CHECK(BackupCopy(source.to).read() == Strings{"k1"});
-  CHECK(source.ask(stream::DeleteRecords{{"t", 0}}).status.ok());
+  CHECK(comes_true([&] { return is_cleaned("t"); }));
+}
+
+TEST_CASE("backup: DeleteRecords succeeds meanwhile, and the backup keeps its cut") {
+  BackupSource source(GENERATE(1, 3), 0ms);
+  source.create("t", 1, {{"segment.bytes", "200000"}});
+  const Strings values = source.fill("t");
+  const auto remove = [&] {
+    CHECK(source.ask(stream::DeleteRecords{{"t", 0}, 40}).offset == 40);
+    CHECK(source.offset(stream::ListOffset::earliest).offset == 40);
+    CHECK_FALSE(
+        comes_true([&] { return !std::filesystem::exists(source.own_first_segment()); }, 300ms));
+  };
+  source.back_up(GENERATE(BackupAction::pause, BackupAction::resume), "", remove).value();
+  CHECK(source.attempts == 1);
+  CHECK((BackupCopy(source.to).read() == values));
+  CHECK(comes_true([&] { return !std::filesystem::exists(source.own_first_segment()); }));
 }
 
 TEST_CASE("backup: a copy may lack only records that were evicted before its hold") {
@@ -273,13 +302,13 @@ TEST_CASE("backup: a renewal restores the hold that a restart has ended") {
   BackupSource source(1);
   source.create();
   source.produce(stream::batch_of({"a"}));
-  const auto deletes_after = [&](BackupAction action) {
+  const auto is_held_after = [&](BackupAction action) {
     const BackupStep step{action, {{"t", 0}}};
     source.ask(stream::PartitionBackup{{"t", 0}, stream::encode_backup(step)});
-    return source.ask(stream::DeleteRecords{{"t", 0}}).status.ok();
+    return source.is_held({"t", 0});
   };
-  CHECK_FALSE(deletes_after(BackupAction::renew));
-  CHECK(deletes_after(BackupAction::release));
+  CHECK(is_held_after(BackupAction::renew));
+  CHECK_FALSE(is_held_after(BackupAction::release));
 }
 
 TEST_CASE("backup: steps for other partitions do not prolong a hold") {
@@ -291,7 +320,7 @@ TEST_CASE("backup: steps for other partitions do not prolong a hold") {
   };
   const auto is_free = [&] {
     renew(1);
-    return source.ask(stream::DeleteRecords{{"t", 0}}).status.ok();
+    return !source.is_held({"t", 0});
   };
   renew(0);
   CHECK_FALSE(is_free());
@@ -486,6 +515,12 @@ TEST_CASE("backup: digests and outlines keep their encoding") {
                 {"digest", stream::encode_backup(stream::digest_span(bytes(file), 8))},
                 {"outline", stream::make_outline(bytes(file), 8)}},
                "backups_v2.txt");
+}
+
+TEST_CASE("backup: its list of archived records keeps its encoding") {
+  check_golden({{"action", stream::encode_backup(BackupAction::list_archived)},
+                {"contents", stream::encode_contents({{"t-0.id", 1, 2, {{"key", 3, 4}}}})}},
+               "backups_v3.txt");
 }
 
 }  // namespace varve::cluster

@@ -33,6 +33,7 @@ set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim
                   "cluster sim: queues keep delays and dead letters" APPEND PROPERTY LABELS full)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
+varve_cluster_sim_test("a stalled backup yields to producers" --scenario backup-yields)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster_sim/world.hpp"
+#include "varve/stream/backup.hpp"
 
 namespace varve::cluster_sim {
 
@@ -27,6 +28,10 @@ void wrong_clock(Scene& scene);
 void clock_jump(Scene& scene);
 void disk_model(Scene& scene);
 void old_sole_voter(Scene& scene);
+void backup_yields(Scene& scene);
+
+// Each request goes to any node.
+stream::BackupChannel backup_channel(World& world);
 
 inline ActionTable all_actions() {
   ActionTable all = outage_actions();

@@ -163,8 +163,12 @@ bool claim_store(World& world) {
     if (world.features.store && id.empty() && node.answers() && !node.is_troubled)
       node.call([&](const stream::Broker& broker) { id = broker.store_claim_id(); });
   if (id.empty()) return false;
+  const auto checked = stream::check_claim(*world.store, id);
+  if (!checked && checked.error() == varve::Errc::locked)
+    violate("a stopped original does not keep its store", checked.error().message());
+  if (!checked) return false;
   world.store->is_unclaimed = false;
-  return stream::claim_store(*world.store, id).has_value();
+  return stream::force_claim(*world.store, id).has_value();
 }
 
 void require_no_finding(World& world, Time within) {

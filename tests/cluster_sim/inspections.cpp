@@ -172,7 +172,6 @@ void trim_partitions(Outsider& client) {
     count("request.delete");
     const stream::Errc error =
         error_of(client.ask(stream::DeleteRecords{partition.address(), end}, id));
-    if (error == stream::Errc::policy_violation) continue;  // a backup holds the partition
     client.require_success(error, "DeleteRecords");
     ledger.confirm_deletion(id, end);
     count("client.trimmed");

@@ -141,16 +141,8 @@ bool copy_while_running(World& world, Copy::Kind kind, const std::function<bool(
   return true;
 }
 
-// Each request goes to any node, and one node may restart meanwhile.
+// One node may restart meanwhile.
 bool take_backup(Scene& scene, const fs::path& to, stream::BackupOptions options) {
-  const auto channel = [&](const std::string& request) {
-    Result<std::string> response = Error(stream::Errc::request_timed_out, "no node answers");
-    scene.world.operate([&](stream::Broker& broker) {
-      response = stream::answer_backup(broker, request);
-      return Result<void>();
-    });
-    return response;
-  };
   bool restarts = scene.random.one_in(2);
   options.progress = [&](std::uint64_t, std::uint64_t) {
     if (!scene.node.answers() || !scene.random.one_in(3) || !std::exchange(restarts, false)) return;
@@ -158,7 +150,7 @@ bool take_backup(Scene& scene, const fs::path& to, stream::BackupOptions options
     scene.node.start();
   };
   fs::remove_all(to);
-  const auto report = stream::backup_through(channel, to, options);
+  const auto report = stream::backup_through(backup_channel(scene.world), to, options);
   if (!report) note(Detail::steps, "refused: " + report.error().message());
   return report.has_value();
 }
@@ -277,6 +269,17 @@ bool restore_some_replicas(Scene& scene) {
 }
 
 }  // namespace
+
+stream::BackupChannel backup_channel(World& world) {
+  return [&world](const std::string& request) {
+    Result<std::string> response = Error(stream::Errc::request_timed_out, "no node answers");
+    world.operate([&](stream::Broker& broker) {
+      response = stream::answer_backup(broker, request);
+      return Result<void>();
+    });
+    return response;
+  };
+}
 
 void old_sole_voter(Scene& scene) {
   World& world = scene.world;

@@ -25,7 +25,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --with A,B      give every seed these features: archive, queues, write-caching, remount
   --scenario NAME instead, measure one of: slow-disk, hung-disk, dead-disk, healing, equally-slow,
                   cut-off, fail-over, fail-over-1000, slow-catch-up, large-batch, hung-follower,
-                  wrong-clock, clock-jump, restore, old-sole-voter, disk-model
+                  wrong-clock, clock-jump, restore, backup-yields, old-sole-voter, disk-model
   --steps 1,4,5   run only these steps of the plan
   --schedule N    run the same plan with another order of threads (0)
   --reduce        after a failure, find fewer steps that break the same rule

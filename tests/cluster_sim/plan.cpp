@@ -196,7 +196,8 @@ class Planner {
     if (features_.write_caching && chance()) return lost_caches();
     if (archive_) return chance(3) ? outage(2) : chance(3) ? restore() : lost_objects();
     if (loses_partitions_ && !chance(4)) return lost_partition();
-    if (features_.disk_limit && chance(3)) return add("flood", any_node());
+    if (features_.disk_limit && chance(3))
+      return add(chance() ? "flood" : "outrun_backup", any_node());
     if (features_.encryption && chance(8)) return add("rotate_key", 1);
     if (features_.nodes == 4 && chance(4)) return add("drain", any_node());
     if (!features_.is_cluster && chance(6)) {
@@ -405,6 +406,7 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
     features.is_cluster = false;
     features.topics = {{"t0", 2, 1, 1}};
   }
+  features.disk_limit = name == "backup-yields";
   if (name == "old-sole-voter") features.topics = {{"t0", 1, 3, 1}};
   if (name == "restore")
     features.topics = {{.name = "t0", .replicas = 3, .write_quorum = 2, .retention_bytes = 20'000}};

@@ -244,6 +244,7 @@ const std::map<std::string_view, void (*)(Scene&)>& scenarios() {
       {"large-batch", large_batch},
       {"hung-follower", hung_follower},
       {"old-sole-voter", old_sole_voter},
+      {"backup-yields", backup_yields},
       {"disk-model", disk_model},
       {"restore", restore_and_write}};
   return all;

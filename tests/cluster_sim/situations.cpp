@@ -10,7 +10,8 @@ namespace {
 
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
-    {"check", "accepted endangered probe removed_tombstone share_pages stop_refused stuck_client vote"},
+    {"check",
+     "accepted endangered probe removed_tombstone share_pages stop_refused stuck_client vote"},
     {"client",
      "commit_resolved committed committed_v1 committed_v2 committed_with_consumer "
      "dead_letters fenced follower_fetched offsets_deleted session_fetched time_range_found "
@@ -18,6 +19,7 @@ const std::map<std::string, std::string> situations_by_prefix{
      "fenced_by_restore gave_up_waiting offsets_committed partitions_divided pipelined "
      "queue_full refused repeated shared stale_generation time_found"},
     {"event",
+     "backup_yielded "
      "disk_full group_rewound healing_finished journal_damaged link_broken node_clock_wrong "
      "node_disk_replaced partition_moved partition_recovered records_overwritten "
      "replica_cache_lost replica_damaged replica_kept replication_repaired "

@@ -49,6 +49,16 @@ struct LocalDisk final : suite::DiskRig {
         {id, service().catalog().topic(name)->id, 0, offset(ListOffset::latest, id).offset}};
     return ask(PartitionBackup{id, encode_backup(step)}).status.code;
   }
+  // It has no bytes if there is none.
+  Hold held(HoldKind kind) {
+    const auto report =
+        wait_for<DiskReport>([&](const auto& done) { service().direct().describe_disk(done); });
+    const auto found = std::ranges::find(report.holds, kind, &Hold::kind);
+    return found == report.holds.end() ? Hold() : *found;
+  }
+  auto findings(std::string_view check) {
+    return std::ranges::count(service().direct().own_findings(), check, &Finding::check);
+  }
 };
 
 TEST_CASE("disk: a full directory refuses records, but not commits", "[stream][disk]") {
@@ -71,16 +81,67 @@ TEST_CASE("disk: the oldest records go first, and state stays", "[stream][disk]"
   suite::check_eviction(rig);
 }
 
-TEST_CASE("disk: deletion waits for a backup of the oldest records", "[stream][disk]") {
+TEST_CASE("disk: deletion waits for a backup of the oldest records, up to a bound",
+          "[stream][disk]") {
   LocalDisk rig(suite::evicting_disk);
   for (const char* topic : {"old", "t"}) rig.create(topic);
   rig.write_mib(1, "old");
   REQUIRE(rig.back_up(BackupAction::hold, "old") == Errc::none);
-  rig.fill();
-  CHECK(rig.events("disk_records_deleted") == 0);
-  REQUIRE(rig.back_up(BackupAction::release, "old") == Errc::none);
+  rig.write_mib(20);
+  CHECK(rig.offset(ListOffset::earliest, {"old", 0}).offset == 4);
+  CHECK(rig.names->count("backup_yielded") == 1);
+  CHECK(rig.back_up(BackupAction::prepare, "old") == backup_state_lost);
+}
+
+TEST_CASE("disk: a backup yields to retention before the disk is full", "[stream][disk]") {
+  LocalDisk rig(suite::small_disk);
+  rig.create("t", 1, {{"retention.bytes", "1000000"}});
   rig.write_mib(1);
-  CHECK(comes_true([&] { return rig.offset(ListOffset::earliest, {"old", 0}).offset == 4; }));
+  REQUIRE(rig.back_up(BackupAction::hold, "t") == Errc::none);
+  rig.write_mib(6);
+  CHECK(rig.offset(ListOffset::earliest).offset == 0);
+  CHECK(rig.held(HoldKind::backup).bytes > 6'000'000);
+  CHECK(rig.findings("backup-yielded") == 0);
+
+  rig.write_mib(20);
+  CHECK(rig.findings("backup-yielded") == 1);
+  REQUIRE(rig.back_up(BackupAction::renew, "t") == Errc::none);
+  CHECK(rig.held(HoldKind::backup).bytes == 0);
+  REQUIRE(rig.back_up(BackupAction::release, "t") == Errc::none);
+  CHECK(rig.findings("backup-yielded") == 0);
+}
+
+TEST_CASE("disk: an open transaction is listed, and never yields", "[stream][disk]") {
+  LocalDisk rig(suite::evicting_disk);
+  rig.create();
+  TransactionalClient client(rig, "id");
+  client.write("open");
+  rig.clock->advance(5s);
+  rig.fill();
+  const Hold hold = rig.held(HoldKind::transaction);
+  CHECK(hold.topic == "t");
+  CHECK(hold.owner.starts_with("producer "));
+  CHECK(hold.bytes == rig.held(HoldKind::retention).bytes);
+  CHECK(hold.age == Millis(5000));
+  CHECK(comes_true([&] { return rig.findings("disk-held") == 1; }));
+  CHECK(rig.offset(ListOffset::earliest).offset == 0);
+  REQUIRE(client.end(true) == Errc::none);
+  CHECK(comes_true([&] { return rig.findings("disk-held") == 0; }));
+}
+
+TEST_CASE("disk: a deletion under a backup's hold is durable, and frees space later",
+          "[stream][disk]") {
+  LocalDisk rig({});
+  rig.create("t", 1, {{"segment.bytes", "1048576"}});
+  rig.write_mib(4);
+  REQUIRE(rig.back_up(BackupAction::hold, "t") == Errc::none);
+  CHECK(rig.ask(DeleteRecords{{"t", 0}, 15}).offset == 15);
+  CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
+  CHECK(rig.held(HoldKind::retention).bytes > 4'000'000);
+  SECTION("the backup ends") { REQUIRE(rig.back_up(BackupAction::release, "t") == Errc::none); }
+  SECTION("the broker restarts") { rig.restart({}); }
+  CHECK(rig.offset(ListOffset::earliest).offset == 15);
+  CHECK(rig.held(HoldKind::retention).bytes < 2'000'000);
 }
 
 TEST_CASE("disk: a backup's temporary files do not count", "[stream][disk]") {

@@ -1,7 +1,10 @@
 // Backups that include archived records.
 #include "varve/stream/backup.hpp"
 
+#include <bit>
+
 #include "site.hpp"
+#include "stream/backup/backup_messages.hpp"
 #include "varve/cluster/restore.hpp"
 
 namespace varve::test {
@@ -70,6 +73,131 @@ TEST_CASE("backup: an unreadable archive fails only a backup that includes it", 
   CHECK(cluster::fails_with(stream::backup(site.broker(), to.path(), options), "archive"));
   CHECK(std::filesystem::is_empty(to.path()));
   CHECK(stream::backup(site.broker(), to.path()).has_value());
+}
+
+TEST_CASE("backup: it says which archived records it lacks, also after a restore", "[tier]") {
+  Site site(1);
+  site.create();
+  site.write("first", 60);
+  site.await_trimmed();
+  site.delete_records(5);
+  const TempDir root;
+  const auto lacked = [&](const char* name) {
+    return stream::backup_omissions(root.path() / name).value();
+  };
+  stream::backup(site.broker(), root.path() / "whole", with_archived()).value();
+  CHECK(lacked("whole").empty());
+
+  stream::backup(site.broker(), root.path() / "part", {.time_percent = 100}).value();
+  const std::string folder = site.folder(1).filename();
+  const Offset start = Log::open(root.path() / "part" / folder, {.access = Access::read_only})
+                           .value()
+                           .start_offset();
+  stream::restore_broker(root.path() / "part", root.path() / "restored").value();
+  for (const char* name : {"part", "restored"}) {
+    REQUIRE(lacked(name).size() == 1);
+    CHECK(lacked(name)[0].folder == folder);
+    CHECK(lacked(name)[0].offsets == OffsetRange{{5}, start});
+    CHECK(lacked(name)[0].is_certain);
+  }
+
+  std::fstream(root.path() / "part/_archived/contents").seekp(9).put('!');
+  site.stop();
+  CHECK(stream::backup_omissions(site.nodes.node(1).directory).value().empty());
+  stream::restore_broker(site.nodes.node(1).directory, root.path() / "stopped").value();
+  for (const char* name : {"part", "stopped"}) CHECK_FALSE(lacked(name).at(0).is_certain);
+}
+
+// Counts the objects that a backup has the broker read, and can act before the first.
+struct ArchiveBackup {
+  Strings take(const char* name) {
+    objects = 0;
+    const auto channel = [&](const std::string& encoded) {
+      auto request = stream::decode_backup<stream::BackupRequest>(encoded).value();
+      for (stream::BackupStep& step : request.steps) {
+        if (before) before(step);
+        objects += step.action == stream::BackupAction::prepare_archived ? 1 : 0;
+      }
+      return stream::answer_backup(site.broker(), stream::encode_backup(request));
+    };
+    stream::backup_through(channel, root.path() / name, options).value();
+    options.previous = root.path() / name;
+    return Site::values_of(options.previous / site.folder(1).filename());
+  }
+
+  Site& site;
+  TempDir root{};
+  stream::BackupOptions options = with_archived();
+  std::function<void(stream::BackupStep&)> before{};
+  std::size_t objects = 0;
+};
+
+TEST_CASE("backup: only objects that the previous one lacks are read", "[tier]") {
+  Site site(1);
+  site.create();
+  Strings values = site.write("first", 100);
+  site.await_trimmed();
+  ArchiveBackup backup{site};
+  CHECK(backup.take("first") == values);
+  REQUIRE(backup.objects >= 6);
+  CHECK(backup.objects <= site.segments().size());
+  bool reuses = false;
+  SECTION("the archive has grown, and lost its beginning") {
+    site.delete_records(15);
+    values.erase(values.begin(), values.begin() + 15);
+    reuses = true;
+  }
+  SECTION("the previous backup is damaged") {
+    const auto folder = backup.options.previous / site.folder(1).filename();
+    std::fstream(folder / "00000000000000000000.log").seekp(6000).put('!');
+  }
+  SECTION("the leader has release 0.3") {
+    backup.before = [](stream::BackupStep& step) {
+      if (step.action == stream::BackupAction::list_archived)
+        step.action = std::bit_cast<stream::BackupAction>(std::uint8_t{99});
+    };
+  }
+  values = values + site.write("last", 15);
+  site.await_trimmed();
+  CHECK(backup.take("second") == values);
+  CHECK((backup.objects <= 4) == reuses);
+  CHECK(backup.take("third") == values);
+  CHECK((backup.objects <= 2) == !backup.before);
+}
+
+TEST_CASE("backup: the objects of another history are not reused", "[tier]") {
+  Site site(1);
+  site.create();
+  const Strings shared = site.write("shared", 30);
+  site.await_trimmed();
+  site.back_up("copy");
+  site.start();
+  site.write("undone", 60);
+  site.await_trimmed();
+  ArchiveBackup backup{site};
+  backup.take("first");
+  site.restore("copy");
+  site.start();
+  const Strings values = shared + site.write("others", 60);
+  site.await_trimmed();
+  CHECK(backup.take("second") == values);
+}
+
+TEST_CASE("backup: nothing is held while the archive is read", "[tier]") {
+  Site site(1);
+  site.create();
+  Strings values = site.write("first", 60);
+  site.await_trimmed();
+  ArchiveBackup backup{site};
+  backup.before = [&](const stream::BackupStep& step) {
+    if (step.action != stream::BackupAction::prepare_archived || backup.objects != 1) return;
+    CHECK(site.held(1, stream::HoldKind::backup) == 0);
+    site.delete_records(30);
+    values = Strings(values.begin() + 30, values.end()) + site.write("meanwhile", 40);
+    site.await_trimmed();
+  };
+  const Strings copied = backup.take("backup");
+  CHECK(copied == values);
 }
 
 }  // namespace

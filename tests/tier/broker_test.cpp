@@ -276,7 +276,7 @@ TEST_CASE("tiered topic: retention, DeleteRecords and deletion remove objects", 
   rig.broker->remove_topic("t").value();
   rig.open().value();
   rig.store->before({});
-  CHECK(comes_true([&] { return rig.store->list("", {}).value().size() == 1; }));
+  CHECK(comes_true([&] { return rig.store->list("", {}).value().size() == 2; }));
 }
 
 TEST_CASE("tiered topic: history expires while the store is too full for uploads", "[tier]") {

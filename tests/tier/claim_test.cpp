@@ -1,6 +1,9 @@
 // A restored copy and the store of its original.
+#include "cluster/golden_samples.hpp"
 #include "site.hpp"
 #include "stream/api/service.hpp"
+#include "stream/client/health_check.hpp"
+#include "stream/tiering/sign_of_life.hpp"
 
 namespace varve::test {
 namespace {
@@ -76,7 +79,7 @@ TEST_CASE("claim: the original only reads once its copy has the store", "[tier]"
   copy.nodes.node(1).broker_options.tier.store = original.store;
   Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
   copy.start();
-  stream::claim_store(*original.store, await_claim_id(copy)).value();
+  stream::force_claim(*original.store, await_claim_id(copy)).value();
   copy.write("theirs", 40);
   copy.await_trimmed();
   copy.stop();
@@ -85,9 +88,44 @@ TEST_CASE("claim: the original only reads once its copy has the store", "[tier]"
   const Strings ours = original.write("ours", 40);
   const std::string id = await_claim_id(original);
   CHECK(original.metric(&stream::TierMetrics::uploads) == 0);
-  stream::claim_store(*original.store, id).value();
+  stream::force_claim(*original.store, id).value();
   original.await_trimmed();
   CHECK(original.read() == before + ours);
+}
+
+TEST_CASE("claim: it is refused, and not advised, until the original has stopped", "[tier]") {
+  Site original(1);
+  original.create();
+  original.back_up("copy");
+  original.start();
+  REQUIRE(comes_true([&] { return original.store->get_text("alive", 100).has_value(); }));
+  Site copy(1);
+  copy.stop_claiming();
+  copy.nodes.node(1).broker_options.tier.store = original.store;
+  Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
+  copy.start();
+  const std::string id = await_claim_id(copy);
+  const auto is_advised = [&] {
+    return copy.findings(1, "store-unclaimed").at(0).remedy.find(id) != std::string::npos;
+  };
+  CHECK(error_of(stream::claim_store(*original.store, id)) == Errc::locked);
+  CHECK(stream::check_forced_claim(*original.store, id).has_value());
+  CHECK_FALSE(is_advised());
+  CHECK(copy.broker().store_claim_id() == id);
+
+  original.stop();
+  stream::check_claim(*original.store, id).value();
+  CHECK(comes_true(is_advised));
+  stream::force_claim(*original.store, id).value();
+  CHECK(comes_true([&] { return copy.findings(1, "store-unclaimed").empty(); }));
+}
+
+TEST_CASE("claim: the sign of life keeps its encoding", "[tier]") {
+  HookedStore store;
+  const stream::SignOfLife sign{7, 10s};
+  sign.write(store, {}).value();
+  cluster::check_golden({{"alive", store.get_text("alive", 100).value()}}, "sign_of_life_v1.txt");
+  CHECK(stream::SignOfLife::read(store, {}).value() == sign);
 }
 
 TEST_CASE("claim: a wrong ID or store is refused", "[tier]") {

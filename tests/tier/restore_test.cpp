@@ -552,7 +552,7 @@ TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "
   CHECK(site.broker().service()->catalog().topic("t")->config.at("remote.storage.enable") ==
         "true");
   site.broker().remove_topic("t").value();
-  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 1; }));
+  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 2; }));
 }
 
 TEST_CASE("tiered topic: deleting a topic that is no longer tiered deletes its objects", "[tier]") {
@@ -566,7 +566,7 @@ TEST_CASE("tiered topic: deleting a topic that is no longer tiered deletes its o
   site.restore("plain");
   site.start();
   site.broker().remove_topic("t").value();
-  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 1; }));
+  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 2; }));
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ else()
   set_source_files_properties(tier/damage_test.cpp tier/outage_test.cpp tier/recovery_test.cpp
                               tier/lagging_replica_test.cpp tier/replica_disposal_test.cpp
                               tier/late_fork_test.cpp tier/restore_test.cpp
-                              tier/claim_test.cpp tier/head_test.cpp tier/time_range_test.cpp
+                              tier/holds_test.cpp tier/claim_test.cpp tier/head_test.cpp tier/time_range_test.cpp
                               PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 if(NOT TARGET varve_cluster)
@@ -24,8 +24,11 @@ if(TARGET varve_cli AND TARGET varve_cluster AND TARGET varve_kafka AND TARGET v
   set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/http/clients")
   add_test(NAME "damage: the log, the metrics, the HTTP API and the command"
            COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_LIST_DIR}/test_damage.py" -v)
+  add_test(NAME "holds: the commands, the metrics and the HTTP API"
+           COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_LIST_DIR}/test_holds.py" -v)
   set_tests_properties(
     "damage: the log, the metrics, the HTTP API and the command"
+    "holds: the commands, the metrics and the HTTP API"
     PROPERTIES LABELS tier ENVIRONMENT "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${modules}")
 endif()
 if(TARGET varve_cli)

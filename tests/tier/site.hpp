@@ -38,7 +38,7 @@ class ClaimingLogger final : public Logger {
     next_->log(event);
     for (const LogField& field : event.fields)
       if (field.name == "claim_id")
-        (void)stream::claim_store(store_, std::get<std::string_view>(field.value));
+        (void)stream::force_claim(store_, std::get<std::string_view>(field.value));
   }
 
  private:
@@ -275,6 +275,19 @@ class Site {
   int events(const std::string& name) {
     int sum = 0;
     for (const std::int32_t id : ids()) sum += nodes.node(id).events->count(name);
+    return sum;
+  }
+  stream::Findings findings(std::int32_t id, std::string_view check) {
+    stream::Findings all = nodes[id].service()->direct().own_findings();
+    std::erase_if(all, [&](const stream::Finding& one) { return one.check != check; });
+    return all;
+  }
+  // The bytes that holds of that kind keep on that node.
+  std::int64_t held(std::int32_t id, stream::HoldKind kind) {
+    const auto report = stream::wait_for<stream::DiskReport>(
+        [&](const auto& done) { nodes[id].service()->direct().describe_disk(done); });
+    std::int64_t sum = 0;
+    for (const stream::Hold& one : report.holds) sum += one.kind == kind ? one.bytes : 0;
     return sum;
   }
   std::uint64_t metric(std::uint64_t stream::TierMetrics::*which) {

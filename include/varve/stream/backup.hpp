@@ -45,7 +45,8 @@ struct BackupOptions {
   // Hard-link unchanged segments of `previous` where possible. Both backups then share their bytes,
   // owner and mode, so damage to one is damage to both.
   bool share = true;
-  // Also copy the records of tiered topics that are only in the object store.
+  // Also copy the records of tiered topics that are only in the object store. Objects that `previous`
+  // has are not read again. Without it, backup_omissions() says what the backup lacks.
   bool include_archived = false;
   // After an error, leave what was copied in the target, so that the next call continues with it.
   bool keep_incomplete = false;
@@ -60,7 +61,8 @@ struct BackupReport {
 // transactions, users, ACLs and quotas. The result is the verified and durable directory of a single
 // broker. It has all that was acknowledged before the call, and each transaction is committed in it
 // either whole or not at all. Encrypted data stays encrypted. If a node restarts or a leader changes
-// meanwhile, the backup continues with what it has copied.
+// meanwhile, the backup continues with what it has copied. If a node runs short of disk space, the
+// backup stops holding back retention there, and may move to a later point in time.
 //
 // `to` must be missing, empty, or left by an interrupted call. After an error it is empty, unless
 // BackupOptions::keep_incomplete is set.
@@ -95,6 +97,22 @@ VARVE_EXPORT Result<BackupReport> restore_broker(const std::filesystem::path& fr
                                                  const std::filesystem::path& to,
                                                  const Progress& progress = {},
                                                  std::optional<std::uint32_t> file_mode = {});
+
+// Records of one partition that a backup lacks, because they were only in the object store.
+struct BackupOmission {
+  std::string folder{};  // of the partition: TOPIC-PARTITION.ID
+  OffsetRange offsets{};
+  // False for the copy of a stopped broker, and for a backup of a release before 0.4. Those do not
+  // say where the archive began, so some or all of the offsets may have been deleted before.
+  bool is_certain = true;
+};
+
+// What a backup lacks, or a directory that was restored from it and has not been started. A broker
+// reads those records from its store for as long as they are there. The result is empty for a
+// complete backup, and for a directory on which a broker has run. It needs no key. Errors:
+// varve::Errc::invalid_argument, varve::Errc::corrupt, as for verify_broker(), or the system's.
+VARVE_EXPORT Result<std::vector<BackupOmission>> backup_omissions(
+    const std::filesystem::path& backup);
 
 enum class DirectoryKind : std::uint8_t {
   other,       // such as a single log, or nothing

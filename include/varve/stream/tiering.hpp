@@ -41,15 +41,25 @@ enum class EmptyStore : std::uint8_t { refuse, accept };
 
 // A restored broker or cluster reads its store, but uploads and deletes nothing. This makes it the
 // owner, by the ID from Broker::store_claim_id() or the event tier_unclaimed. It notices within
-// TierOptions::interval. Stop the previous owner first, which notices only within a minute. Blocks;
-// any thread or process. Errors: varve::Errc::invalid_argument (a malformed ID, or the store is empty
-// or another broker's), and those of the store.
+// TierOptions::interval. Stop the previous owner first: the call watches the store for a sign of it,
+// which takes 30 times that owner's interval, from 3 s to 3 minutes. An owner that cannot write to
+// the store, or has a release before 0.4, is not noticed. Blocks; any thread or process.
+//
+// Errors: varve::Errc::locked (the owner is running), varve::Errc::invalid_argument (a malformed ID,
+// or the store is empty or another broker's), and those of the store.
 VARVE_EXPORT Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id,
                                       EmptyStore empty = EmptyStore::refuse);
 
 // Returns the error that claim_store() would find before it writes, and changes nothing. Blocks.
 VARVE_EXPORT Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id,
                                       EmptyStore empty = EmptyStore::refuse);
+
+// As claim_store() and check_claim(), without the wait and even if the owner is running. That owner
+// can change the store for another minute, and the new one may delete records that it still serves.
+VARVE_EXPORT Result<void> force_claim(tier::ObjectStore& store, std::string_view claim_id,
+                                      EmptyStore empty = EmptyStore::refuse);
+VARVE_EXPORT Result<void> check_forced_claim(tier::ObjectStore& store, std::string_view claim_id,
+                                             EmptyStore empty = EmptyStore::refuse);
 
 // Counters run from the opening of the broker.
 struct TierMetrics {

@@ -30,6 +30,7 @@ struct ArchiveCommand {
   std::optional<std::uint64_t> history{};
   std::string claim_id{};
   bool empty = false;
+  bool force = false;
   bool yes = false;
   bool dry_run = false;
   bool roll = false;
@@ -315,8 +316,11 @@ Exit run_archive_claim(const ArchiveCommand& command) {
   const auto store = open_named_store(command);
   if (!store) return fail_archive(store.error());
   const auto empty = command.empty ? stream::EmptyStore::accept : stream::EmptyStore::refuse;
-  announce(command.dry_run, "let the restored broker's retention delete the objects of this store");
-  const auto claim = command.dry_run ? stream::check_claim : stream::claim_store;
+  announce(command.dry_run,
+           std::string(command.force ? "" : "check that the store's owner has stopped, and then ") +
+               "let the restored broker's retention delete the objects of this store");
+  auto claim = command.dry_run ? stream::check_claim : stream::claim_store;
+  if (command.force) claim = command.dry_run ? stream::check_forced_claim : stream::force_claim;
   if (const auto claimed = claim(**store, command.claim_id, empty); !claimed)
     return fail_archive(claimed.error());
   Output output;
@@ -405,6 +409,8 @@ void add_archive_commands(Command& varve) {
   add_archive_url(claim, settings);
   claim.argument("ID", settings.claim_id, "The claim_id in the broker's event tier_unclaimed");
   claim.flag("--empty", settings.empty, "Accept a store that no broker has used");
+  claim.flag("--force", settings.force,
+             "Do not watch the store for 30 s first, and claim it even if its owner is running");
   add_dry_run(claim, settings.dry_run);
   claim.on_run([&settings] { return run_archive_claim(settings); });
 #endif

@@ -20,6 +20,7 @@ add_library(
   damage.cpp
   diagnosis.cpp
   findings.cpp
+  disk.cpp
   group.cpp
   health.cpp
   held_back.cpp

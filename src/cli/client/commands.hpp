@@ -16,6 +16,7 @@ void add_user_commands(Command& varve);
 void add_quota_commands(Command& varve);
 void add_transaction_commands(Command& varve);
 void add_health_command(Command& varve);
+void add_disk_command(Command& varve);
 void add_profile_commands(Command& varve);
 void add_node_commands(Command& varve);
 void add_partition_commands(Command& varve);
@@ -32,10 +33,11 @@ inline void add_client_commands(Command& varve) {
   add_quota_commands(varve);
   add_transaction_commands(varve);
   add_health_command(varve);
+  add_disk_command(varve);
   add_profile_commands(varve);
 #else
   for (const char* name : {"produce", "consume", "search", "topic", "group", "acl", "user", "quota",
-                           "transaction", "health", "profile"})
+                           "transaction", "health", "disk", "profile"})
     varve.add_unavailable_command(
         name, "Client of a broker",
         "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON "

@@ -169,6 +169,7 @@ Result<void> ClusterNode::open_tiering() {
     const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
     catalog_.submit(command::AlterConfig{std::move(topic), {change}}, std::move(done));
   };
+  ports.is_member = context_.volume->open(metadata_folder, false).has_value();
   VARVE_TRY_ASSIGN(partition_ports_.tiering,
                    stream::open_cluster_tiering(context_, std::move(ports)));
   return {};
@@ -183,11 +184,12 @@ Result<void> ClusterNode::open() {
     return backup_metadata(*views().metadata(), catalog_.scan(""), catalog_.cluster_id());
   };
   backups().start({metadata, [this](const auto& done) { catalog_.submit(command::Sync{}, done); }});
-  VARVE_TRY(stream::start_disk_keeper(context_, [this] {
+  const auto evictable = [this] {
     auto partitions = agent_.replicas().partitions();
     if (!views().cluster()->ready) partitions.clear();  // a topic may be compacted by now
     return partitions;
-  }));
+  };
+  VARVE_TRY(stream::start_disk_keeper(context_, {evictable, [this] { return holds(); }}));
   schedule_maintenance();
   return agent_.start([this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     if (!from.empty() && !request.empty() && request.front() == Peers::tag)
@@ -225,6 +227,12 @@ void ClusterNode::count(stream::BrokerCounters& counters) const {
   counters.topics = metadata->topics().size();
   counters.partitions = metadata->partition_count();
   coordinator_.count(counters);
+}
+
+stream::Holds ClusterNode::holds() {
+  stream::Holds all = holds_in(agent_.replicas().partitions());
+  agent_.collector().list_holds(all);
+  return all;
 }
 
 std::uint32_t ClusterNode::recoveries(const GroupId& group) const {

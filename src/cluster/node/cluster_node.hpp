@@ -35,6 +35,7 @@ class ClusterNode final : public stream::BrokerNode {
   Status missing(const TopicPartition& id) const override;
   void coordinate(stream::CoordinatorRequest sent) override;
   void count(stream::BrokerCounters& counters) const override;
+  stream::Holds holds() override;
 
  private:
   void expire() override;

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "cluster/node/replica_files.hpp"
-#include "stream/base/disk_budget.hpp"
 #include "stream/partition/partition.hpp"
+#include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -100,25 +100,82 @@ void Collector::add(const RetiredReplica& copy) {
 }
 
 void Collector::track(const RetiredReplica& copy) {
-  Entry entry{copy};
-  if (const auto folder = core_.broker.volume->open(copy.folder, false).value_or(nullptr)) {
-    for (const FileEntry& file : folder->list().value_or(std::vector<FileEntry>()))
-      entry.bytes += static_cast<std::int64_t>(folder->stat(file.name).value_or(FileStatus()).size);
-  }
+  const Entry entry{copy, folder_bytes(*core_.broker.volume, copy.folder)};
   const std::lock_guard lock(mutex_);
-  if (entries_.try_emplace(copy.folder, entry).second)
-    core_.broker.disk->count_retired(entry.bytes);
+  entries_.try_emplace(copy.folder, entry);
+}
+
+// ---- giving way --------------------------------------------------------------------------------
+
+void Collector::list_holds(stream::Holds& all) {
+  core_.kept.list_holds(all);
+  const std::lock_guard lock(mutex_);
+  for (const auto& [folder, entry] : entries_) {
+    all.push_back({stream::HoldKind::retired_copy, folder, entry.copy.replica.topic, entry.bytes,
+                   std::chrono::floor<Millis>(Clock::now() - entry.since),
+                   [this, name = folder](std::int64_t) { return yield(name); }});
+  }
+}
+
+// The archive's own word is better than the copy's, so the store first gets some time to reply.
+// How much of the copy is archived is not known yet, so this promises nothing.
+std::int64_t Collector::yield(const std::string& folder) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(folder);
+  if (found == entries_.end()) return 0;
+  Entry& entry = found->second;
+  const Clock::time_point now = Clock::now();
+  if (now < entry.shrink_at || (!entry.has_warned && now < entry.since + std::chrono::seconds(5)))
+    return 0;
+  entry.shrink_at = now + 2 * core_.broker.options.tier.interval;
+  entry.must_shrink = true;
+  return 0;
+}
+
+Result<void> Collector::shrink(const std::vector<RetiredReplica>& copies) {
+  Inquiry inquiry(core_, inquiry_ports_, ports_.tiering.get());
+  VARVE_TRY(inquiry.sync_metadata());
+  stream::Volume& volume = *core_.broker.volume;
+  for (const RetiredReplica& copy : copies) {
+    const Offset end = inquiry.archived_below(copy);
+    if (end == Offset{}) continue;
+    const std::lock_guard files(files_mutex_);
+    std::unique_lock lock(mutex_);
+    if (!entries_.contains(copy.folder) || !entries_.at(copy.folder).may_shrink) continue;
+    Entry& entry = entries_.at(copy.folder);
+    lock.unlock();
+    VARVE_TRY_ASSIGN(const auto storage, volume.open(copy.folder, false));
+    VARVE_TRY(detail::drop_segments_below(*storage, end));
+    const std::int64_t left = folder_bytes(volume, copy.folder);
+    lock.lock();
+    const std::int64_t freed = std::exchange(entry.bytes, left) - left;
+    lock.unlock();
+    if (freed <= 0) continue;
+    core_.broker.log(LogLevel::info, "replica_shrunk",
+                     {{"copy", copy.folder}, {"offset", stream::as_number(end)}, {"bytes", freed}});
+  }
+  return {};
 }
 
 // ---- collecting --------------------------------------------------------------------------------
 
 void Collector::tick() {
-  if (collecting_ || !core_.ready) return;
+  if (!core_.ready) return;
   std::vector<RetiredReplica> due;
+  std::vector<RetiredReplica> in_the_way;
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [folder, entry] : entries_)
-      if (entry.retry_at <= Clock::now()) due.push_back(entry.copy);
+    for (auto& [folder, entry] : entries_) {
+      if (!collecting_ && entry.retry_at <= Clock::now()) due.push_back(entry.copy);
+      if (!shrinking_ && std::exchange(entry.must_shrink, false) && entry.may_shrink)
+        in_the_way.push_back(entry.copy);
+    }
+  }
+  if (!in_the_way.empty()) {
+    shrinking_ = true;
+    // After a failure, the next shortage asks again.
+    core_.on_disk([this, in_the_way] { return shrink(in_the_way); },
+                  [this](const Result<void>&) { shrinking_ = false; });
   }
   if (due.empty()) return;
   collecting_ = true;
@@ -150,6 +207,7 @@ Result<void> Collector::collect(const std::vector<RetiredReplica>& due) {
 void Collector::conclude(const RetiredReplica& copy, const Result<Disposal>& verdict) {
   constexpr int pause_intervals_max = 60;
   if (core_.broker.closed) return;
+  const std::lock_guard files(files_mutex_);
   const std::string folder = folder_of(copy.replica);
   const Disposal::Fate fate = verdict ? verdict->fate : Disposal::Fate::wait;
   Result<void> done = verdict ? Result<void>() : verdict.error();
@@ -159,10 +217,9 @@ void Collector::conclude(const RetiredReplica& copy, const Result<Disposal>& ver
 
   std::unique_lock lock(mutex_);
   Entry& entry = entries_.at(copy.folder);
-  if (done && fate != Disposal::Fate::wait) {
-    core_.broker.disk->count_retired(-entry.bytes);
-    return (void)entries_.erase(copy.folder);
-  }
+  if (done && fate != Disposal::Fate::wait) return (void)entries_.erase(copy.folder);
+  if (verdict && (fate == Disposal::Fate::keep || verdict->archive_lacks_records))
+    entry.may_shrink = false;
   const Millis interval = core_.broker.options.tier.interval;
   entry.pause = std::clamp(2 * entry.pause, interval, pause_intervals_max * interval);
   entry.retry_at = Clock::now() + entry.pause;

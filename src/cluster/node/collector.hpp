@@ -38,6 +38,8 @@ class Collector {
   // Makes a hard-linked copy of an open replica that is about to drop its records below `end`.
   Result<void> set_aside(const LocalReplica& replica, RetireReason reason, Offset committed,
                          Offset end);
+  // Adds the retired and the quarantined replicas.
+  void list_holds(stream::Holds& all);
 
  private:
   struct Entry {
@@ -46,6 +48,10 @@ class Collector {
     Clock::time_point retry_at{};
     Millis pause{0};
     bool has_warned = false;
+    Clock::time_point since = Clock::now();
+    Clock::time_point shrink_at{};  // at the earliest
+    bool may_shrink = true;         // not after the archive was found to lack records
+    bool must_shrink = false;
   };
 
   bool may_be_tiered(const LocalReplica& replica) const {
@@ -61,11 +67,16 @@ class Collector {
   void conclude(const RetiredReplica& copy, const Result<Disposal>& verdict);
   Result<void> remove(const RetiredReplica& copy);
 
+  std::int64_t yield(const std::string& folder);
+  Result<void> shrink(const std::vector<RetiredReplica>& copies);
+
   NodeCore& core_;
   const stream::PartitionPorts& ports_;
   Inquiry::Ports inquiry_ports_;
   bool collecting_ = false;  // for the strand
+  bool shrinking_ = false;   // likewise; apart from collecting, which can wait for the store
 
+  std::mutex files_mutex_;  // to change a retired folder; before `mutex_`
   std::mutex mutex_;
   std::map<std::string, Entry> entries_;  // by folder
 };

@@ -30,6 +30,8 @@ class Inquiry {
 
   enum class Reach : std::uint8_t { local, remote };  // the second asks the leader and the store
   Result<Disposal> judge(const RetiredReplica& copy, Reach reach);
+  // The offset below which the copy's records are known to be archived without asking the store.
+  Offset archived_below(const RetiredReplica& copy) const;
 
  private:
   DisposalEvidence::Partition describe(const LocalReplica& replica) const;

@@ -1,12 +1,15 @@
 #include "cluster/node/kept_copies.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <filesystem>
 
 #include <fmt/format.h>
 
 #include "cluster/node/collector.hpp"
+#include "cluster/node/replica_files.hpp"
 #include "raft/node/recover.hpp"
+#include "stream/base/own_files.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -55,6 +58,20 @@ bool KeptCopies::has_copy_of(const std::string& folder) {
   return std::ranges::any_of(list(), [&](const std::string& copy) {
     return copy.ends_with("." + folder.substr(0, kept_name_bytes_max));
   });
+}
+
+// The name is "_kept.TIME.TOPIC-PARTITION.ID", or has the folder of a table after the time.
+void KeptCopies::list_holds(stream::Holds& all) {
+  for (const std::string& copy : list()) {
+    std::int64_t kept_ms = 0;
+    const char* const end = copy.data() + copy.size();
+    const char* const dot = std::from_chars(copy.data() + copy.find('.') + 1, end, kept_ms).ptr;
+    std::string topic(std::min(dot + 1, end), end);
+    if (stream::is_partition_folder(topic)) topic.resize(topic.rfind('-', topic.rfind('.')));
+    all.push_back({stream::HoldKind::quarantined_copy, copy, std::move(topic),
+                   folder_bytes(*context_.volume, copy),
+                   Millis(std::max<std::int64_t>(context_.now_ms() - kept_ms, 0))});
+  }
 }
 
 // The new replica gets its name last. Until then, every step finds what the earlier ones have left.

@@ -23,6 +23,7 @@ class KeptCopies {
   // The folders that an operator has not moved or deleted yet.
   std::vector<std::string> list();
   bool has_copy_of(const std::string& folder);
+  void list_holds(stream::Holds& all);
 
   // Makes a closed replica that cannot be opened or read to its end into one with its intact
   // records, and keeps the original. It needs a volume of directories, and may be repeated.

@@ -107,6 +107,15 @@ bool may_have_segments(stream::Context& broker, const std::string& folder) {
                        *files, [](const FileEntry& file) { return file.name.ends_with(".log"); });
 }
 
+std::int64_t folder_bytes(stream::Volume& volume, const std::string& folder) {
+  const auto storage = volume.open(folder, false).value_or(nullptr);
+  if (!storage) return 0;
+  std::uint64_t total = 0;
+  for (const FileEntry& file : storage->list().value_or(std::vector<FileEntry>()))
+    total += storage->stat(file.name).value_or(FileStatus()).size;
+  return static_cast<std::int64_t>(total);
+}
+
 Result<void> link_replica(stream::Volume& volume, const std::string& folder,
                           const std::string& copy) {
   VARVE_TRY_ASSIGN(const auto from, volume.open(folder, false));

@@ -15,6 +15,7 @@ inline Result<Log> open_for_reading(stream::Context& broker, const LocalReplica&
   return open_folder_for_reading(broker, folder_of(replica));
 }
 bool may_have_segments(stream::Context& broker, const std::string& folder);
+std::int64_t folder_bytes(stream::Volume& volume, const std::string& folder);  // 0 after an error
 
 // Makes the new folder `copy` hold the records of a replica, which may be open. It shares the files
 // of sealed segments if it can.

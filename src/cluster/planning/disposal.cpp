@@ -29,7 +29,8 @@ Disposal judge_tiered_copy(RetireReason reason, const DisposalEvidence& evidence
                             evidence.archive->missing.end};
   if (missing.begin >= missing.end) return {Fate::remove};
   // A leader that still has them either uploads them again, or deletes them unaware of the loss.
-  if (evidence.archive->may_change || missing.begin >= evidence.leader->local_start) return {};
+  if (evidence.archive->may_change || missing.begin >= evidence.leader->local_start)
+    return {.archive_lacks_records = true};
   return {Fate::keep,
           fmt::format("the archive lacks records that it has, within the offsets [{}, {})",
                       missing.begin.value, missing.end.value)};

@@ -34,7 +34,8 @@ struct DisposalEvidence {
 struct Disposal {
   enum class Fate : std::uint8_t { wait, remove, keep };
   Fate fate = Fate::wait;
-  std::string why{};  // it is kept; empty: for the reason for which it was retired
+  std::string why{};                   // it is kept; empty: for the reason for which it was retired
+  bool archive_lacks_records = false;  // it waits because of that
 };
 
 // A copy goes once each of its records is deleted on request, held by the group, or archived.

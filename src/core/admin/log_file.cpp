@@ -1,5 +1,8 @@
 #include "varve/detail/base/log_file.hpp"
 
+#include <algorithm>
+
+#include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/store/filename.hpp"
 
@@ -10,6 +13,33 @@ bool is_log_file(std::string_view name) { return is_varve_name(name); }
 bool may_need_journal(StorageBackend& storage) {
   const auto manifest = load_manifest(storage);
   return !manifest.has_value() || (*manifest && (*manifest)->journal.lease != 0);
+}
+
+// A replica cannot be opened for writing outside its group, so this edits the manifest itself.
+Result<void> drop_segments_below(StorageBackend& storage, Offset offset) {
+  VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
+  if (!manifest || manifest->segments.empty()) return {};
+  auto& segments = manifest->segments;
+  const auto kept = std::find_if(segments.begin(), segments.end() - 1, [&](const auto& one) {
+    return !one.sealed || one.end_offset > offset.value;
+  });
+  if (kept != segments.begin()) {
+    manifest->start_offset = std::max(manifest->start_offset, kept->base_offset);
+    for (auto gone = segments.begin(); gone != kept; ++gone)
+      manifest->dropped.push_back({gone->id, gone->base_offset});
+    segments.erase(segments.begin(), kept);
+    ++manifest->generation;
+    VARVE_TRY(store_in_any_room(storage, *manifest));
+  }
+  // A crash may have left others.
+  VARVE_TRY_ASSIGN(const auto files, storage.list());
+  for (const FileEntry& file : files) {
+    const auto base = parse_segment_name(file.name);
+    if (!base || base->value >= segments.front().base_offset) continue;
+    (void)storage.remove(index_name(*base));
+    VARVE_TRY(storage.remove(file.name));
+  }
+  return {};
 }
 
 }  // namespace varve::inline v0::detail

@@ -71,6 +71,9 @@ void delete_group(Exchange& exchange);
 void get_offsets(Exchange& exchange);
 void commit_offsets(Exchange& exchange);
 
+// disk.cpp
+void get_disk(Exchange& exchange);
+
 // transactions.cpp
 void list_transactions(Exchange& exchange);
 void abort_transaction(Exchange& exchange);

@@ -6,6 +6,7 @@
 #include "kafka/wire/apis.hpp"
 #include "kafka/wire/backup.hpp"
 #include "kafka/wire/diagnostics.hpp"
+#include "kafka/wire/disk.hpp"
 #include "kafka/wire/search.hpp"
 
 namespace varve::inline v0::kafka {
@@ -144,6 +145,9 @@ void handle(Call& call, wire::AlterClientQuotasRequest& request,
 
 // backup.cpp
 void handle(Call& call, wire::VarveBackupRequest& request, wire::VarveBackupResponse& response);
+
+// disk.cpp
+void handle(Call& call, wire::VarveDiskRequest& request, wire::VarveDiskResponse& response);
 
 // diagnostics.cpp
 void handle(Call& call, wire::VarveStatusRequest& request, wire::VarveStatusResponse& response);

@@ -10,6 +10,7 @@
 #include "stream/api/catalog.hpp"
 #include "stream/api/counters.hpp"
 #include "stream/api/finding.hpp"
+#include "stream/api/holds.hpp"
 #include "stream/api/requests.hpp"
 #include "varve/detail/base/process.hpp"
 
@@ -93,6 +94,7 @@ class VARVE_EXPORT DirectService : public Service {
   DirectService& direct() final { return *this; }
 
   virtual void disk_space(const Done<DiskSpace>& done) { done({}); }
+  virtual void describe_disk(const Done<DiskReport>& done) { done({}); }
   virtual std::string store_claim_id() const { return {}; }  // see Broker
 
   // For the diagnosis. What the parts of this node report:

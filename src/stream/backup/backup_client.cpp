@@ -87,7 +87,9 @@ Result<BackupResponse> BackupClient::exchange_with_retries(std::span<const Backu
 
 Result<std::vector<Result<BackupAnswer>>> BackupClient::ask_all(
     const std::vector<BackupStep>& steps) {
-  for (const BackupStep& step : steps) held_.insert(step.partition.id);
+  for (const BackupStep& step : steps)
+    held_[step.partition.id] |=
+        step.action == BackupAction::hold || step.partition.id.topic.empty();
   std::vector<Result<BackupAnswer>> answers;
   while (answers.size() < steps.size()) {
     VARVE_TRY_ASSIGN(const auto response, exchange_with_retries(steps_from(steps, answers.size())));
@@ -127,7 +129,8 @@ void BackupClient::report_progress(std::uint64_t done, std::uint64_t total) {
 void BackupClient::tell_holders(BackupAction action) {
   std::vector<BackupStep> steps;
   steps.reserve(held_.size());
-  for (const TopicPartition& id : held_) steps.push_back({action, {id}});
+  for (const auto& [id, renews] : held_)
+    if (renews || action == BackupAction::release) steps.push_back({action, {id}});
   for (std::size_t first = 0; first < steps.size(); first += backup_steps_max)
     if (!exchange(steps_from(steps, first))) return;
 }

@@ -1,7 +1,7 @@
 // BackupClient: sends the steps of one backup, retries them, and renews its leases.
 #pragma once
 
-#include <set>
+#include <map>
 #include <span>
 #include <vector>
 
@@ -47,7 +47,9 @@ class BackupClient {
   const BackupOptions& options_;
   const std::uint64_t id_;
   std::uint32_t attempt_ = 0;
-  std::set<TopicPartition> held_;  // the one without a topic is the coordinator
+  // The nodes that have state of this backup, by partition. The one without a topic is the
+  // coordinator. The value says whether to renew it, which would also begin a hold.
+  std::map<TopicPartition, bool> held_;
   Clock::time_point rested_ = Clock::now();
   Clock::time_point renewed_ = Clock::now();
 };

@@ -27,7 +27,7 @@ struct BackupPartition {
   std::int64_t start = 0;
   std::int64_t end = 0;
   std::int32_t leader_epoch = 0;
-  std::uint64_t hold = 0;  // differs for each unbroken hold
+  std::uint64_t hold = 0;  // differs for each unbroken hold; 0: there is no cut yet
 
   void fields(auto& io) { io(id, topic_id, start, end, leader_epoch, hold); }
 };
@@ -45,6 +45,8 @@ enum class BackupAction : std::uint8_t {
   digest,            // digest_span() of a prepared file, as the token
   outline,           // make_outline() of a prepared file, as the chunk
   prepare_archived,  // as `prepare`, for the archived segment that has the partition's `start`
+  // Release 0.3 refuses this with Errc::invalid_request.
+  list_archived,  // the keys of some objects from `start` on as the files, and their end as the token
 };
 
 struct BackupStep {
@@ -69,7 +71,9 @@ struct BackupAnswer {
   std::uint64_t token = 0;
   std::vector<BackupPartition> partitions{};
   std::vector<std::string> files{};
-  std::string chunk{};  // shorter than backup_chunk_bytes only at the end of a file
+  // Shorter than backup_chunk_bytes only at the end of a file. After `prepare_archived`: the key of
+  // the object, which release 0.3 leaves out.
+  std::string chunk{};
 
   void fields(auto& io) { io(token, partitions, files, chunk); }
 };

@@ -21,6 +21,34 @@ bool compacts_topic(const Catalog& catalog, const TopicMetadata& topic) {
   return !settings || settings->compaction;
 }
 
+// The sender retries this, so a backup outlasts a short outage of the store.
+Error archive_unavailable(const std::string& cause) {
+  return {Errc::request_timed_out,
+          "its archive is unavailable" + (cause.empty() ? "" : ": " + cause)};
+}
+
+void list_archived(const BackupStep& step, const PartitionView& view,
+                   const Done<BackupReply>& done) {
+  constexpr std::size_t keys_max = 2000;  // of at most 400 bytes each
+  if (!view.archive) return done({{backup_state_lost, "its leader has no archive"}});
+  view.archive->post([start = step.partition.start, archive = view.archive, done] {
+    auto listed = archive->keys_from(std::max<std::int64_t>(start, 0), keys_max);
+    if (!listed) return done(to_reply(archive_unavailable(listed.error().message())));
+    done(to_reply(BackupAnswer{listed->end.value, {}, std::move(listed->keys)}));
+  });
+}
+
+// The hold under which the step's cut was taken, if it has lasted until now.
+std::optional<BackupHold> hold_of_cut(const BackupStep& step, const Partition& partition) {
+  auto hold = partition.unbroken_hold(step.backup);
+  if (hold && hold->token != step.partition.hold) hold.reset();
+  return hold;
+}
+
+void end_hold_of(std::uint64_t backup, const std::weak_ptr<Partition>& weak) {
+  if (const auto partition = weak.lock()) partition->end_hold(backup);
+}
+
 }  // namespace
 
 void BackupServer::start(Ports ports) {
@@ -37,7 +65,7 @@ BackupServer::Session* BackupServer::find(const BackupStep& step) {
   if (found == sessions_.end()) return nullptr;
   Session& session = found->second;
   session.expires = Clock::now() + backup_lease;
-  if (const auto held = session.holds.find(step.partition.id); held != session.holds.end())
+  if (const auto held = session.leases.find(step.partition.id); held != session.leases.end())
     held->second.expires = session.expires;
   return &session;
 }
@@ -97,44 +125,62 @@ void BackupServer::serve(Sent<PartitionBackup>& sent, const std::shared_ptr<Part
   if (context_.closed) return done({closed_status()});
   const BackupStep& step = *decoded;
   // A node that has restarted, or a new leader, protects the records that are left.
-  if (step.action == BackupAction::renew && !find_hold(step).is_unbroken())
+  if (step.action == BackupAction::renew && !has_yielded(step))
     return begin_hold(step, partition, done);
   if (step.action != BackupAction::hold && step.action != BackupAction::prepare &&
-      step.action != BackupAction::prepare_archived)
+      step.action != BackupAction::prepare_archived && step.action != BackupAction::list_archived)
     return serve_common(step, done);
   const TopicPtr topic = catalog.topic(step.partition.topic_id);
   if (!topic || partition->folder() != Partition::folder_name(sent.request.of, topic->id))
     return done({{Errc::unknown_topic_or_partition, "the topic was deleted"}});
   if (step.action == BackupAction::hold) return begin_hold(step, partition, done);
   const bool compacted = compacts_topic(catalog, *topic);
-  partition->with_view([this, step, done, compacted](const PartitionView& view) {
+  partition->with_view([this, step, done, partition, compacted](const PartitionView& view) {
     if (!view.status.ok()) return done({view.status});
-    if (step.action == BackupAction::prepare_archived) return open_archived(step, view, done);
-    disk_.post([=, this] { done(to_reply(prepare_partition(step, view, compacted))); });
+    if (step.action == BackupAction::list_archived) return list_archived(step, view, done);
+    if (step.action == BackupAction::prepare_archived)
+      return open_archived(step, *partition, view, done);
+    disk_.post([=, this] { done(to_reply(prepare_partition(step, *partition, view, compacted))); });
   });
 }
 
 void BackupServer::begin_hold(const BackupStep& step, const std::shared_ptr<Partition>& partition,
                               const Reply& done) {
-  auto fresh = std::make_shared<PartitionHold>(partition);
-  partition->with_view([this, step, done, fresh](const PartitionView& view) {
-    done(to_reply(hold(step, view, fresh)));
+  partition->hold_for_backup(step.backup, [=, this](const Result<BackupHold>& hold) {
+    if (!hold) return done(to_reply(hold.error()));
+    auto answer = lease(step, partition, *hold);
+    if (!answer) partition->end_hold(step.backup);
+    done(to_reply(std::move(answer)));
   });
 }
 
-BackupServer::Held BackupServer::find_hold(const BackupStep& step) {
+// The end is read under the hold, so that compaction cannot have passed it.
+Result<BackupAnswer> BackupServer::lease(const BackupStep& step,
+                                         const std::shared_ptr<Partition>& partition,
+                                         const BackupHold& hold) {
+  const PartitionView view = partition->view();
+  VARVE_TRY(view.status.result());
   const std::lock_guard lock(mutex_);
-  const Session* const session = find(step);
-  if (session == nullptr || !session->holds.contains(step.partition.id)) return {};
-  return session->holds.at(step.partition.id);
+  VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
+  session->leases[step.partition.id] = {partition};
+  const BackupPartition held{step.partition.id,   step.partition.topic_id, view.local_start,
+                             view.high_watermark, view.leader_epoch,       hold.token};
+  return BackupAnswer{as_offset(view.start).value, {held}};
 }
 
-void BackupServer::open_archived(const BackupStep& step, const PartitionView& view,
-                                 const Reply& done) {
+bool BackupServer::has_yielded(const BackupStep& step) {
+  const std::lock_guard lock(mutex_);
+  const Session* const session = find(step);
+  return session != nullptr && session->leases.contains(step.partition.id) &&
+         session->leases.at(step.partition.id).yielded_from.has_value();
+}
+
+void BackupServer::open_archived(const BackupStep& step, const Partition& partition,
+                                 const PartitionView& view, const Reply& done) {
   if (step.partition.start < view.start) {
-    // Under the cut's hold, only a deletion that had begun earlier can have moved the start.
-    const Held held = find_hold(step);
-    if (held.token == step.partition.hold && held.is_unbroken())
+    // Under the cut's hold, only a deletion that had begun earlier may have moved the start.
+    const auto hold = hold_of_cut(step, partition);
+    if (step.partition.hold == 0 || (hold && hold->deleting_below == partition.deleting_below()))
       return done(to_reply(BackupAnswer{as_offset(view.start).value}));
     return done({{backup_state_lost, "archived records were deleted before they were copied"}});
   }
@@ -216,20 +262,6 @@ Result<BackupAnswer> BackupServer::resume(const BackupStep& step, CommitGate& ga
   return BackupAnswer();
 }
 
-// The hold that `fresh` replaces ends after the lock is released.
-Result<BackupAnswer> BackupServer::hold(const BackupStep& step, const PartitionView& view,
-                                        std::shared_ptr<PartitionHold> fresh) {
-  BackupPartition found = step.partition;
-  VARVE_TRY(fresh->pin(view, found));
-  const std::lock_guard lock(mutex_);
-  VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
-  Held& held = session->holds[found.id];
-  if (!held.is_unbroken()) held.token = detail::random_bits(nullptr);
-  held.hold.swap(fresh);
-  found.hold = held.token;
-  return BackupAnswer{as_offset(view.start).value, {found}};
-}
-
 Result<BackupAnswer> BackupServer::prepare_table(const BackupStep& step) {
   std::unique_lock lock(mutex_);
   const Cut* const cut = find_cut(step);
@@ -250,18 +282,22 @@ Result<BackupAnswer> BackupServer::prepare_table(const BackupStep& step) {
 }
 
 Result<BackupAnswer> BackupServer::prepare_partition(const BackupStep& step,
+                                                     const Partition& partition,
                                                      const PartitionView& view, bool compacted) {
-  Held held = find_hold(step);
-  if (held.token != step.partition.hold) held = {};
-  return prepare(step, [&](const auto& to) -> Result<void> {
-    const std::int64_t deleting = held.hold ? held.hold->deleting_below() : 0;
+  auto answer = prepare(step, [&](const auto& to) -> Result<void> {
+    const std::int64_t deleting =
+        hold_of_cut(step, partition).value_or(BackupHold()).deleting_below;
     auto written = write_partition(context_, view, step.partition, deleting, to);
     // Without the hold, records after the cut may have replaced earlier ones.
     const bool has_grown = view.log && view.log->end_offset() != step.partition.end;
-    if (compacted && has_grown && !held.is_unbroken())
+    if (compacted && has_grown && !hold_of_cut(step, partition))
       return Error(backup_state_lost, "its leader has changed");
     return written;
   });
+  if (!answer && answer.error() == backup_state_lost && has_yielded(step))
+    return Error(backup_state_lost,
+                 "its leader needed the disk space of records that were not copied yet");
+  return answer;
 }
 
 Result<BackupAnswer> BackupServer::prepare_archived(const BackupStep& step,
@@ -273,21 +309,22 @@ Result<BackupAnswer> BackupServer::prepare_archived(const BackupStep& step,
                              "store, or leave out archived records",
                              step.partition.start, part->damage->cause));
   }
-  // The sender retries this, so a backup outlasts a short outage of the store.
-  if (!part || !part->log) {
-    return Error(Errc::request_timed_out,
-                 "its archive is unavailable" + (part ? "" : ": " + part.error().message()));
-  }
-  return prepare(step, [&](const auto& to) {
+  if (!part || !part->log) return archive_unavailable(part ? "" : part.error().message());
+  BackupStep for_object = step;  // the same step for another object is no repetition
+  for_object.name = part->key;
+  auto answer = prepare(for_object, [&](const auto& to) {
     return write_archived(context_, view, step.partition, part->log->core(), to);
   });
+  if (answer) answer->chunk = part->key;
+  return answer;
 }
 
 Result<BackupAnswer> BackupServer::prepare(const BackupStep& step,
                                            const PreparedLog::Write& write) {
   std::unique_lock lock(mutex_);
   VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
-  session->holds.try_emplace(step.partition.id);  // the session lasts until its `release`
+  session->leases.try_emplace(step.partition.id);  // the session lasts until its `release`
+  session->prepared = step.action == BackupAction::prepare ? step.partition.id : TopicPartition();
   PreparedLog& log = *session->log;
   lock.unlock();
   return log.prepare(step, write);
@@ -307,13 +344,14 @@ Result<BackupAnswer> BackupServer::release(const BackupStep& step) {
   Session* const session = find(step);
   if (session == nullptr) return BackupAnswer();
   PreparedLog& log = *session->log;
-  const auto ends_without_lock = session->holds.extract(step.partition.id);
+  const auto ended = session->leases.extract(step.partition.id);
   if (step.partition.id.topic.empty()) session->cut.reset();
-  if (session->holds.empty() && !session->cut) {
+  if (session->leases.empty() && !session->cut) {
     sessions_.erase(step.backup);
     --context_.counters.backups;
   }
   lock.unlock();
+  if (ended) end_hold_of(step.backup, ended.mapped().partition);
   log.clear();
   return BackupAnswer();
 }
@@ -333,20 +371,22 @@ void BackupServer::expire() {
     std::unique_lock lock(mutex_);
     const auto due = std::ranges::find_if(sessions_, is_due);
     if (due == sessions_.end()) break;
+    const std::uint64_t backup = due->first;
     const Session session = std::move(due->second);
     sessions_.erase(due);
     --context_.counters.backups;
     lock.unlock();
+    for (const auto& one : session.leases) end_hold_of(backup, one.second.partition);
     session.log->clear();
     context_.log(LogLevel::warn, "backup_abandoned",
-                 {{"partitions", static_cast<std::int64_t>(session.holds.size())}});
+                 {{"partitions", static_cast<std::int64_t>(session.leases.size())}});
   }
-  std::vector<Held> end_without_lock;
+  Deferred after;
   const std::lock_guard lock(mutex_);
   for (auto& [id, session] : sessions_) {
-    for (const auto& one : session.holds)
-      if (is_due(one)) end_without_lock.push_back(one.second);
-    std::erase_if(session.holds, is_due);
+    for (const auto& one : session.leases)
+      if (is_due(one)) after.add(std::bind_front(end_hold_of, id, one.second.partition));
+    std::erase_if(session.leases, is_due);
   }
 }
 

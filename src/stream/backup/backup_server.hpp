@@ -12,7 +12,7 @@
 #include "stream/api/requests.hpp"
 #include "stream/backup/backup_tables.hpp"
 #include "stream/backup/commit_gate.hpp"
-#include "stream/backup/partition_hold.hpp"
+#include "stream/backup/partition_copy.hpp"
 #include "stream/backup/prepared_log.hpp"
 
 namespace varve::inline v0::stream {
@@ -45,16 +45,18 @@ class VARVE_EXPORT BackupServer {
   void serve(Sent<PartitionBackup>& sent, const std::shared_ptr<Partition>& partition,
              const Catalog& catalog);
 
+  // Unlike the other members, it may wait for the disk.
+  void list_holds(Holds& all);
+
  private:
   using Reply = Done<BackupReply>;
 
-  struct Held {
-    std::uint64_t token = 0;
-    std::shared_ptr<PartitionHold> hold{};
+  struct Lease {
+    std::weak_ptr<Partition> partition{};  // which has the hold
     // A former leader gets no `release`, while other partitions keep its session alive.
     Clock::time_point expires = Clock::now() + backup_lease;
-
-    bool is_unbroken() const { return hold && hold->is_unbroken(); }
+    // Once the hold has yielded: where it began. Only `hold` then begins another.
+    std::optional<Offset> yielded_from{};
   };
   struct Cut {
     std::uint32_t attempt = 0;
@@ -65,7 +67,9 @@ class VARVE_EXPORT BackupServer {
   struct Session {
     PreparedLog* log = nullptr;  // used on `disk_`
     Clock::time_point expires{};
-    std::map<TopicPartition, Held> holds{};
+    std::map<TopicPartition, Lease> leases{};
+    TopicPartition prepared{};  // whose records `log` has
+    bool has_yielded = false;
     std::optional<Cut> cut{};  // on the coordinator, from `begin` to `release`
   };
 
@@ -78,20 +82,23 @@ class VARVE_EXPORT BackupServer {
   void pause(const BackupStep& step, const CoordinatorStores& stores, const Reply& done);
   Result<BackupAnswer> capture(const BackupStep& step, const CoordinatorStores& stores);
   Result<BackupAnswer> resume(const BackupStep& step, CommitGate& gate);
-  Result<BackupAnswer> hold(const BackupStep& step, const PartitionView& view,
-                            std::shared_ptr<PartitionHold> fresh);
   void begin_hold(const BackupStep& step, const std::shared_ptr<Partition>& partition,
                   const Reply& done);
-  // Renews the lease. The hold is null if there is none.
-  Held find_hold(const BackupStep& step);
-  void open_archived(const BackupStep& step, const PartitionView& view, const Reply& done);
+  Result<BackupAnswer> lease(const BackupStep& step, const std::shared_ptr<Partition>& partition,
+                             const BackupHold& hold);
+  // Renews the lease, and returns whether its hold has yielded.
+  bool has_yielded(const BackupStep& step);
+  void open_archived(const BackupStep& step, const Partition& partition, const PartitionView& view,
+                     const Reply& done);
+  void yield(std::uint64_t backup, const TopicPartition& id);
+  void report(Findings& all);
   void serve_common(const BackupStep& step, const Reply& done);
   void schedule_expiry();
 
   // These run on `disk_`.
   Result<BackupAnswer> prepare_table(const BackupStep& step);
-  Result<BackupAnswer> prepare_partition(const BackupStep& step, const PartitionView& view,
-                                         bool compacted);
+  Result<BackupAnswer> prepare_partition(const BackupStep& step, const Partition& partition,
+                                         const PartitionView& view, bool compacted);
   Result<BackupAnswer> prepare_archived(const BackupStep& step, const PartitionView& view,
                                         const Result<ArchivedPart>& part);
   Result<BackupAnswer> prepare(const BackupStep& step, const PreparedLog::Write& write);
@@ -105,6 +112,7 @@ class VARVE_EXPORT BackupServer {
   std::vector<PreparedLog> logs_;
   std::mutex mutex_;
   std::map<std::uint64_t, Session> sessions_;
+  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

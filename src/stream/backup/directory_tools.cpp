@@ -1,6 +1,7 @@
 // Restores, verifies and salvages a broker's directory, one log at a time.
 #include <utility>
 
+#include "stream/backup/backup_contents.hpp"
 #include "stream/backup/backup_target.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -112,6 +113,8 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
     ++report.logs;
     if (progress) progress(report.logs, folders.size());
   }
+  if (auto contents = read_contents(from))
+    VARVE_TRY(store_contents(to, *std::move(contents), file_mode));
   VARVE_TRY(target.commit(is_backup ? backup_stamp : copy_stamp, folders));
   return report;
 }

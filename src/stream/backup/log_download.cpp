@@ -4,9 +4,10 @@
 #include <utility>
 
 #include "stream/backup/file_download.hpp"
-#include "stream/backup/partition_hold.hpp"
+#include "stream/backup/partition_copy.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/file_storage.hpp"
 #include "varve/join.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,33 +24,26 @@ LogDownload::LogDownload(BackupClient& client, BackupTarget& target, const Backu
   for (const auto& copy : target_.copies_of(folder_)) earlier_.add(copy);
 }
 
-Result<std::uint64_t> LogDownload::run(const BackupStep& prepare,
-                                       std::optional<std::int64_t> archive_start) {
-  VARVE_TRY_ASSIGN(Part log, download(prepare));
-  if (archive_start) {
-    VARVE_TRY_ASSIGN(log, with_archive(log, prepare.partition, as_offset(*archive_start)));
-  }
+Result<void> LogDownload::install(const LogPart& log) {
   earlier_ = {};
-  VARVE_TRY(target_.install(log.scratch, folder_));
-  return log.bytes;
+  return target_.install(log.scratch, folder_);
 }
 
 // A node that has restarted, or a new leader, prepares the log again.
-Result<LogDownload::Part> LogDownload::download(const BackupStep& prepare) {
+Result<LogPart> LogDownload::download(const BackupStep& prepare) {
   constexpr int attempts = 3;
   for (int attempt = 1;; ++attempt) {
     const auto listing = client_.ask(prepare);
-    auto part = listing ? receive(prepare, *listing) : Result<Part>(listing.error());
+    auto part = listing ? receive(prepare, *listing) : Result<LogPart>(listing.error());
     if (part || attempt == attempts ||
         (part.error() != backup_state_lost && part.error() != Errc::storage_error))
       return part;
   }
 }
 
-Result<LogDownload::Part> LogDownload::receive(const BackupStep& prepare,
-                                               const BackupAnswer& listing) {
+Result<LogPart> LogDownload::receive(const BackupStep& prepare, const BackupAnswer& listing) {
   if (prepare.action == BackupAction::prepare_archived && listing.files.empty())
-    return Part{{}, {as_offset(prepare.partition.start), {listing.token}}};
+    return LogPart{{}, {as_offset(prepare.partition.start), {listing.token}}};
   const std::string scratch = target_.new_scratch(folder_);
   VARVE_TRY_ASSIGN(const auto to, target_.storage(scratch));
   for (const std::string& name : listing.files) {
@@ -60,41 +54,34 @@ Result<LogDownload::Part> LogDownload::receive(const BackupStep& prepare,
     return copied.error();
   }
   VARVE_TRY(to->sync_names());
-  return verified(scratch);
+  VARVE_TRY_ASSIGN(LogPart part, verified(scratch));
+  if (prepare.action == BackupAction::prepare_archived && !listing.chunk.empty())
+    part.objects = {{listing.chunk, part.offsets.begin.value, part.offsets.end.value}};
+  return part;
 }
 
-Result<LogDownload::Part> LogDownload::verified(const std::string& scratch) {
+Result<LogPart> LogDownload::verified(const std::string& scratch) {
   const auto renew = [this](std::uint64_t, std::uint64_t) { client_.renew_if_due(); };
   VARVE_TRY_ASSIGN(const VerifyReport report, verify(target_.path_of(scratch), renew));
-  if (report.intact()) return Part{scratch, report.offsets, report.bytes};
+  if (report.intact()) return LogPart{scratch, report.offsets, report.bytes};
   const Damage& first = report.damage.front();
   return detail::advised({varve::Errc::corrupt, folder_ + "/" + first.file + ": " + first.what},
                          std::string("; run 'varve verify' on the broker's directory") +
                              (options_.include_archived ? ", and check its store" : ""));
 }
 
-Result<LogDownload::Part> LogDownload::with_archive(const Part& local, BackupPartition wanted,
-                                                    Offset start) {
-  std::vector<Part> parts;
-  for (Offset next = start; next < local.offsets.begin;) {
-    wanted.start = as_number(next);
-    VARVE_TRY_ASSIGN(Part part, download({BackupAction::prepare_archived, wanted}));
-    if (part.offsets.begin > next || part.offsets.end <= next)
-      return malformed_backup_message().error();
-    next = part.offsets.end;
-    if (part.scratch.empty()) {
-      parts.clear();
-      start = next;
-    } else {
-      parts.push_back(std::move(part));
-    }
-  }
-  if (parts.empty()) return local;
-  return join(std::move(parts), local, start);
+Result<LogPart> LogDownload::take_previous(OffsetRange offsets) {
+  VARVE_TRY_ASSIGN(const auto from, open_file_storage(options_.previous / folder_, false));
+  const std::string scratch = target_.new_scratch(folder_);
+  VARVE_TRY_ASSIGN(const auto to, target_.storage(scratch));
+  const auto renew = [this](std::uint64_t, std::uint64_t) { client_.renew_if_due(); };
+  VARVE_TRY(snapshot(
+      *from, *to,
+      {.share = options_.share, .time_percent = 100, .progress = renew, .offsets = offsets}));
+  return verified(scratch);
 }
 
-Result<LogDownload::Part> LogDownload::join(std::vector<Part> parts, const Part& local,
-                                            Offset start) {
+Result<LogPart> LogDownload::join(std::vector<LogPart> parts, const LogPart& local, Offset start) {
   Options how = backup_log_options();
   how.file_mode = options_.file_mode;
   VARVE_TRY_ASSIGN(Log log, Log::open(target_.path_of(local.scratch), how));
@@ -111,7 +98,7 @@ Result<LogDownload::Part> LogDownload::join(std::vector<Part> parts, const Part&
   auto next_part = parts.begin();
   const auto next = [&]() -> Result<std::shared_ptr<StorageBackend>> {
     if (next_part == parts.end()) return std::shared_ptr<StorageBackend>();
-    const Part& part = *next_part++;
+    const LogPart& part = *next_part++;
     VARVE_TRY(client_.keep_alive());
     VARVE_TRY_ASSIGN(const auto from, target_.storage(part.scratch));
     VARVE_TRY_ASSIGN(auto to, target_.add(sealed));

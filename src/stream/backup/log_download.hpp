@@ -6,35 +6,39 @@
 #include <vector>
 
 #include "stream/backup/backup_client.hpp"
+#include "stream/backup/backup_contents.hpp"
 #include "stream/backup/backup_target.hpp"
 #include "stream/backup/earlier_copies.hpp"
 
 namespace varve::inline v0::stream {
 
+// A verified log in a scratch folder of the backup.
+struct LogPart {
+  std::string scratch{};  // empty if the offsets have expired
+  OffsetRange offsets{};
+  std::uint64_t bytes = 0;
+  std::vector<CopiedObject> objects{};  // of an archive; empty if they are not known
+};
+
 // It works in scratch folders, which stay after a failure so that the next download of the log can
-// reuse their contents. Use it once. All members block.
+// reuse their contents. All members block.
 class LogDownload {
  public:
   // `reuses`: the broker has Feature::backup_deltas.
   LogDownload(BackupClient& client, BackupTarget& target, const BackupOptions& options,
               std::string folder, bool reuses);
 
-  // The records from `archive_start` to the start of the prepared log are taken from the archive.
-  // Returns the size of the verified log's segments.
-  Result<std::uint64_t> run(const BackupStep& prepare, std::optional<std::int64_t> archive_start);
+  Result<LogPart> download(const BackupStep& prepare);
+  // Takes whole segments of BackupOptions::previous. Fails if they are damaged.
+  Result<LogPart> take_previous(OffsetRange offsets);
+  // Makes one log of the archive's `parts`, which it deletes, and `local`, from `start` on.
+  Result<LogPart> join(std::vector<LogPart> parts, const LogPart& local, Offset start);
+  // Makes `log` the backup's copy, and deletes all other parts. Call it last.
+  Result<void> install(const LogPart& log);
 
  private:
-  struct Part {
-    std::string scratch{};  // empty if the offsets have expired
-    OffsetRange offsets{};
-    std::uint64_t bytes = 0;
-  };
-
-  Result<Part> download(const BackupStep& prepare);
-  Result<Part> receive(const BackupStep& prepare, const BackupAnswer& listing);
-  Result<Part> verified(const std::string& scratch);
-  Result<Part> with_archive(const Part& local, BackupPartition wanted, Offset start);
-  Result<Part> join(std::vector<Part> parts, const Part& local, Offset start);
+  Result<LogPart> receive(const BackupStep& prepare, const BackupAnswer& listing);
+  Result<LogPart> verified(const std::string& scratch);
   Result<void> share_equal_files(StorageBackend& joined);
 
   BackupClient& client_;

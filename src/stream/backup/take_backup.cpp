@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "stream/backup/archive_download.hpp"
 #include "stream/backup/backup_client.hpp"
 #include "stream/backup/backup_relay.hpp"
 #include "stream/backup/backup_target.hpp"
@@ -19,31 +20,60 @@ namespace {
 constexpr int attempts_without_cut_max = 3;
 constexpr int attempts_without_progress_max = 20;
 
+// Each round copies the objects that were uploaded during the one before.
+constexpr int rounds_before_cut_max = 3;
+
+// The archives of one backup, which outlast its attempts.
+class ArchiveDownloads {
+ public:
+  ArchiveDownloads(BackupClient& client, const BackupOptions& options)
+      : client_(client), options_(options) {
+    if (!options.include_archived || options.previous.empty()) return;
+    for (PartitionContents& one : read_contents(options.previous).value_or(BackupContents()))
+      by_folder_.try_emplace(one.folder, client, options.previous / one.folder,
+                             std::move(one.objects));
+  }
+
+  ArchiveDownload& of(const std::string& folder) {
+    return by_folder_
+        .try_emplace(folder, client_, options_.previous / folder, std::vector<CopiedObject>())
+        .first->second;
+  }
+
+  // Its scratch folders are about to be deleted.
+  void drop(const std::string& folder) { by_folder_.erase(folder); }
+
+ private:
+  BackupClient& client_;
+  const BackupOptions& options_;
+  std::map<std::string, ArchiveDownload> by_folder_;
+};
+
 class BackupAttempt {
  public:
-  BackupAttempt(BackupClient& client, BackupTarget& target, const BackupOptions& options)
-      : client_(client), target_(target), options_(options) {}
+  BackupAttempt(BackupClient& client, BackupTarget& target, ArchiveDownloads& archives,
+                const BackupOptions& options)
+      : client_(client), target_(target), archives_(archives), options_(options) {}
 
   Result<BackupReport> run() {
+    for (int round = 0; options_.include_archived && round < rounds_before_cut_max; ++round) {
+      VARVE_TRY_ASSIGN(const bool has_read, copy_archives());
+      if (!has_read) break;
+    }
     VARVE_TRY(choose_cut());
     has_cut_ = true;
     for (const char* table : {metadata_table, groups_table, transactions_table})
-      VARVE_TRY(copy_log(table, {BackupAction::prepare, {}, pause_, table}));
+      VARVE_TRY(copy_table({BackupAction::prepare, {}, pause_, table}));
     for (std::size_t done = 0;; ++done) {
       client_.report_progress(done, cut_.size());
       if (done == cut_.size()) break;
-      VARVE_TRY(copy_partition(cut_[done]));
+      if (const auto copied = copy_partition(cut_[done]); !copied)
+        VARVE_TRY(allow_deleted(cut_[done], copied.error()));
       client_.release(cut_[done].id);
     }
     if (!deleted_.empty()) VARVE_TRY(drop_deleted_topics());
-    BackupReport report{sizes_.size()};
-    std::set<std::string> folders;
-    for (const auto& [folder, size] : sizes_) {
-      folders.insert(folder);
-      report.bytes += size;
-    }
-    VARVE_TRY(target_.commit(backup_stamp, folders));
-    return report;
+    client_.release_all();
+    return commit();
   }
 
   bool has_cut() const { return has_cut_; }
@@ -54,9 +84,13 @@ class BackupAttempt {
     return Partition::folder_name(partition.id, partition.topic_id);
   }
 
-  // The logs' starts are older than the groups' offsets, and their ends are newer. No transaction
-  // commits between the offsets and the ends.
-  Result<void> choose_cut() {
+  LogDownload download_of(const std::string& folder) {
+    // Tables are encoded anew for each backup.
+    return {client_, target_, options_, folder, has_deltas_ && is_partition_folder(folder)};
+  }
+
+  // Holds all partitions, and finds the starts of their logs and archives.
+  Result<std::vector<BackupPartition>> begin() {
     VARVE_TRY_ASSIGN(const BackupAnswer listed, client_.ask({BackupAction::begin}));
     has_deltas_ = listed.token != 0;
     if (options_.include_archived && !has_deltas_) {
@@ -64,7 +98,35 @@ class BackupAttempt {
                    "not all nodes are known to support backups of archived records; upgrade them, "
                    "or leave out archived records");
     }
-    VARVE_TRY_ASSIGN(const auto before, hold(listed.partitions));
+    archive_starts_.clear();
+    return hold(listed.partitions);
+  }
+
+  // This can take hours, so nothing is held meanwhile. Returns whether it has read an object.
+  Result<bool> copy_archives() {
+    VARVE_TRY_ASSIGN(auto partitions, begin());
+    client_.release_all();
+    bool has_read = false;
+    for (BackupPartition& one : partitions) {
+      const std::string folder = folder_of(one);
+      if (!archive_starts_.contains(folder)) continue;
+      one.hold = 0;
+      LogDownload log = download_of(folder);
+      const auto read =
+          archives_.of(folder).cover(log, one, {archive_starts_.at(folder), as_offset(one.start)});
+      client_.release(one.id);
+      // What is left is copied after the cut.
+      if (!read.has_value() && read.error() != backup_state_lost)
+        VARVE_TRY(allow_deleted(one, read.error()));
+      has_read = has_read || read.value_or(false);
+    }
+    return has_read;
+  }
+
+  // The logs' starts are older than the groups' offsets, and their ends are newer. No transaction
+  // commits between the offsets and the ends.
+  Result<void> choose_cut() {
+    VARVE_TRY_ASSIGN(const auto before, begin());
     deleted_.clear();
     const BackupStep pause{.action = BackupAction::pause, .pause_ms = options_.pause_max.count()};
     VARVE_TRY_ASSIGN(const BackupAnswer paused, client_.ask(pause));
@@ -89,8 +151,8 @@ class BackupAttempt {
         continue;
       }
       held.push_back(answers[i]->partitions.front());
-      const auto start = static_cast<std::int64_t>(answers[i]->token);
-      if (options_.include_archived && start < held.back().start)
+      const Offset start{answers[i]->token};
+      if (has_deltas_ && start < as_offset(held.back().start))
         archive_starts_.try_emplace(folder_of(held.back()), start);
     }
     return held;
@@ -107,37 +169,79 @@ class BackupAttempt {
       if (deleted_.contains(one.topic_id)) sizes_.erase(folder_of(one));
     BackupStep step{BackupAction::prepare, {}, pause_, metadata_table};
     step.deleted.assign(deleted_.begin(), deleted_.end());
-    return copy_log(metadata_table, step);
+    return copy_table(step);
+  }
+
+  Result<void> copy_table(const BackupStep& prepare) {
+    LogDownload log = download_of(prepare.name);
+    VARVE_TRY_ASSIGN(const LogPart table, log.download(prepare));
+    sizes_[prepare.name] = table.bytes;
+    return log.install(table);
   }
 
   Result<void> copy_partition(const BackupPartition& partition) {
     if (partition.end == 0) return {};
     const std::string folder = folder_of(partition);
-    if (const auto copied = copy_log(folder, {BackupAction::prepare, partition}); !copied)
-      return allow_deleted(partition, copied.error());
+    LogDownload log = download_of(folder);
+    VARVE_TRY_ASSIGN(const LogPart local, log.download({BackupAction::prepare, partition}));
+    if (archive_starts_.contains(folder)) {
+      const OffsetRange archived{archive_starts_.at(folder), local.offsets.begin};
+      if (options_.include_archived)
+        VARVE_TRY(archives_.of(folder).cover(log, partition, archived));
+      tiered_.emplace(folder, local);
+    }
+    if (!options_.include_archived || !tiered_.contains(folder)) {
+      archives_.drop(folder);
+      VARVE_TRY(log.install(local));
+    }
+    sizes_[folder] = local.bytes;
     // An empty snapshot shows that the folder must exist. The state is replayed from the log.
     return target_.add_producers(folder, ProducerState().encode(0));
   }
 
-  Result<void> copy_log(const std::string& folder, const BackupStep& prepare) {
-    std::optional<std::int64_t> archive_start;
-    if (archive_starts_.contains(folder)) archive_start = archive_starts_.at(folder);
-    // Tables are encoded anew for each backup.
-    const bool reuses = has_deltas_ && is_partition_folder(folder);
-    LogDownload download(client_, target_, options_, folder, reuses);
-    VARVE_TRY_ASSIGN(const std::uint64_t size, download.run(prepare, archive_start));
-    sizes_[folder] = size;
-    return {};
+  // It copies and verifies the whole archive, so it waits until nothing is held any more.
+  Result<PartitionContents> join_archive(const std::string& folder, LogPart whole) {
+    const ArchiveDownload& archive = archives_.of(folder);
+    LogDownload log = download_of(folder);
+    if (!archive.parts().empty()) {
+      VARVE_TRY_ASSIGN(whole, log.join(archive.parts(), whole, archive.start()));
+    }
+    VARVE_TRY(log.install(whole));
+    sizes_[folder] = whole.bytes;
+    return PartitionContents{folder, 0, 0, archive.objects()};
+  }
+
+  Result<BackupReport> commit() {
+    BackupContents contents;
+    for (const auto& [folder, local] : tiered_) {
+      if (!sizes_.contains(folder)) continue;  // its topic was deleted
+      contents.push_back({folder, archive_starts_.at(folder).value, local.offsets.begin.value});
+      if (!options_.include_archived) continue;
+      VARVE_TRY_ASSIGN(contents.back(), join_archive(folder, local));
+    }
+    // Release 0.2 does not say where an archive begins.
+    if (has_deltas_)
+      VARVE_TRY(store_contents(target_.path_of(""), std::move(contents), options_.file_mode));
+    BackupReport report{sizes_.size()};
+    std::set<std::string> folders;
+    for (const auto& [folder, size] : sizes_) {
+      folders.insert(folder);
+      report.bytes += size;
+    }
+    VARVE_TRY(target_.commit(backup_stamp, folders));
+    return report;
   }
 
   BackupClient& client_;
   BackupTarget& target_;
+  ArchiveDownloads& archives_;
   const BackupOptions& options_;
   bool has_deltas_ = false;
   bool has_cut_ = false;
   std::uint64_t pause_ = 0;
   std::vector<BackupPartition> cut_;
-  std::map<std::string, std::int64_t> archive_starts_;
+  std::map<std::string, Offset> archive_starts_;  // by folder, if below the start of the log
+  std::map<std::string, LogPart> tiered_;         // the local logs of those
   std::set<Uuid> deleted_;
   std::map<std::string, std::uint64_t> sizes_;
 };
@@ -163,10 +267,11 @@ Result<BackupReport> backup_through(const BackupChannel& channel, const std::fil
   BackupClient client(channel, options);
   VARVE_TRY(client.connect());
   VARVE_TRY(target.open());
+  ArchiveDownloads archives(client, options);
   std::size_t most_logs = 0;
   for (int without_cut = 0, without_progress = 0;; client.release_all()) {
     client.next_attempt();
-    BackupAttempt attempt(client, target, options);
+    BackupAttempt attempt(client, target, archives, options);
     auto report = attempt.run();
     if (report || report.error() != backup_state_lost) return report;
     without_cut = attempt.has_cut() ? 0 : without_cut + 1;

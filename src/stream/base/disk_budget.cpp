@@ -49,7 +49,7 @@ bool DiskBudget::admits(std::int64_t size) const {
 
 std::string DiskBudget::shortage() const {
   const std::string remedy = "; lower a topic's retention, delete records or topics, or ";
-  if (limit_end_ < volume_end_)
+  if (!is_limited_by_volume())
     return "the broker's directory has reached disk.bytes_max" + remedy + "raise the limit";
   return "the disk is full except for disk.reserve_bytes" + remedy + "add space";
 }

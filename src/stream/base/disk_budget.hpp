@@ -36,6 +36,7 @@ class VARVE_EXPORT DiskBudget {
 
   // What producers may still use. It is negative when the reserve is in use.
   std::int64_t available() const;
+  bool is_limited() const { return available() < unlimited / 2; }
   bool is_full() const { return full_; }
   bool admits(std::int64_t size) const;
   // Why admits() has failed, and the remedy.
@@ -46,13 +47,11 @@ class VARVE_EXPORT DiskBudget {
   // Whether a partition's log may grow: it leaves half of the reserve to the tables.
   bool allows_growth(std::int64_t size) const { return size <= available() + reserve_ / 2; }
   std::int64_t free_on_volume() const { return volume_end_ - charged_; }
+  // Whether the volume leaves less space than DiskLimits::bytes_max does.
+  bool is_limited_by_volume() const { return volume_end_ <= limit_end_; }
 
   void count_partitions(std::int64_t change) { partitions_ += change; }
   std::int64_t partitions() const { return partitions_; }
-
-  // The size of the replicas that are set aside. No record is evicted to make room for them.
-  void count_retired(std::int64_t change) { retired_ += change; }
-  std::int64_t retired() const { return retired_; }
 
   // The nodes of the cluster whose disks are full, by address.
   void set_full_nodes(std::set<std::string> addresses);
@@ -68,7 +67,6 @@ class VARVE_EXPORT DiskBudget {
   std::atomic<std::int64_t> reserve_{0};
   std::atomic<std::int64_t> promised_{0};
   std::atomic<std::int64_t> partitions_{0};
-  std::atomic<std::int64_t> retired_{0};
   std::atomic<bool> full_{false};
   std::atomic<bool> requested_{false};
   std::atomic<bool> has_full_nodes_{false};

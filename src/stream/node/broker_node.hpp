@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "stream/api/catalog.hpp"
 #include "stream/api/requests.hpp"
@@ -37,6 +38,8 @@ class VARVE_EXPORT BrokerNode {
   virtual void coordinate(CoordinatorRequest sent) = 0;
   // Sets the numbers of topics, partitions, groups and open transactions.
   virtual void count(BrokerCounters& counters) const = 0;
+  // All that keeps data on this node's disk. Unlike the other members, it waits for the disk.
+  virtual Holds holds() = 0;
 
  protected:
   // `options` are those of prepare_options().
@@ -44,6 +47,13 @@ class VARVE_EXPORT BrokerNode {
       : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {
     if (auto& store = context_.options.tier.store)
       store = make_timed_store(store, context_.findings);
+  }
+
+  Holds holds_in(const std::vector<std::shared_ptr<Partition>>& partitions) {
+    Holds all;
+    for (const auto& partition : partitions) partition->list_holds(all);
+    backups_.list_holds(all);
+    return all;
   }
 
   // From now on, the next two functions run periodically on a worker.

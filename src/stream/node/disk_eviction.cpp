@@ -86,7 +86,7 @@ void DiskEviction::evict(const std::vector<std::shared_ptr<Partition>>& partitio
   while (size > 0 && !by_age.empty()) {
     EvictionQueue& oldest = *by_age.begin()->second;
     // Skipping it would delete newer records, which the backup may not have.
-    if (oldest.partition->backups() > 0) break;
+    if (oldest.partition->holds().has_backup()) break;
     by_age.erase(by_age.begin());
     const std::uint64_t freed = oldest.segments[oldest.chosen++].bytes;
     oldest.chosen_bytes += freed;

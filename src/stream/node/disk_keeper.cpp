@@ -1,8 +1,12 @@
 #include "stream/node/disk_keeper.hpp"
 
 #include <algorithm>
+#include <map>
 #include <mutex>
+#include <tuple>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "stream/base/disk_budget.hpp"
 #include "stream/node/disk_eviction.hpp"
@@ -10,11 +14,33 @@
 namespace varve::inline v0::stream {
 namespace {
 
+constexpr Check disk_held{"disk-held", Severity::warning};
+
+// The holds that keep at least `bytes_min` although no retention asks for that, and cannot yield.
+Findings findings_of_holds(const Holds& holds, std::int64_t bytes_min) {
+  constexpr std::size_t findings_max = 10;
+  Findings all;
+  for (const Hold& hold : merge_holds(holds)) {
+    if (hold.bytes < bytes_min || all.size() == findings_max) break;
+    if (hold.kind == HoldKind::retention || hold.kind == HoldKind::archived ||
+        hold.kind == HoldKind::backup)
+      continue;
+    const HoldRule& rule = rule_of(hold.kind);
+    all.emplace_back(
+        disk_held,
+        fmt::format("disk space is low, and a hold of the kind {}{} keeps {} bytes of topic '{}'",
+                    rule.name, hold.owner.empty() ? "" : " (" + hold.owner + ")", hold.bytes,
+                    hold.topic),
+        std::string(rule.remedy), FindingScope{.topic = hold.topic});
+  }
+  return all;
+}
+
 // Its timer or its running pass owns it. Passes do not overlap.
 class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
  public:
-  DiskKeeper(Context& context, ListPartitions partitions)
-      : context_(context), budget_(*context.disk), partitions_(std::move(partitions)) {}
+  DiskKeeper(Context& context, DiskContents contents)
+      : context_(context), budget_(*context.disk), contents_(std::move(contents)) {}
 
   Result<void> start() {
     if (!measure()) {
@@ -43,7 +69,6 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
 
   // After a failure the budget goes on from the previous measurement.
   bool measure() {
-    const Clock::time_point began = Clock::now();
     DiskBudget::Measurement next{budget_.charged()};
     std::int64_t capacity = DiskBudget::unlimited;
     if (const auto space = context_.volume->disk_space(); space && space->capacity != 0) {
@@ -62,7 +87,6 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
                        : std::min(std::clamp(capacity / 16, 8 * mib, 256 * mib), capacity / 4);
     capacity_ = capacity;
     measured_ = next;
-    cost_ = Clock::now() - began;
     budget_.update(next);
     report();
     return true;
@@ -90,23 +114,51 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     context_.counters.disk_full = full ? 1 : 0;
   }
 
+  // Below this, the holds are asked to give way.
+  bool is_tight() const { return budget_.is_limited() && budget_.available() < headroom() * 5 / 4; }
+
+  // What costs nothing goes first: copies of archived records, and then the progress of backups.
+  void make_holds_yield(Holds& holds, bool ends_backups) {
+    std::int64_t wanted = headroom() * 3 / 2 - budget_.available();
+    std::ranges::stable_sort(holds, std::greater(), [](const Hold& one) {
+      return std::pair(one.kind == HoldKind::retired_copy, one.bytes);
+    });
+    for (const Hold& hold : holds) {
+      if (hold.yield && (hold.kind == HoldKind::backup ? ends_backups : wanted > 0))
+        wanted -= hold.yield(wanted);
+    }
+  }
+
   void run_pass() {
-    // First, so that a segment that disappears meanwhile cannot cause another deletion.
-    const std::int64_t pending = eviction_.pending_bytes() + budget_.retired();
-    if (!measure()) return finish_pass(false);
+    // First, so that a segment or a copy that disappears meanwhile cannot cause another deletion.
+    const Clock::time_point began = Clock::now();
+    const bool was_tight = is_tight();
+    Holds holds = was_tight ? contents_.holds() : Holds();
+    std::int64_t pending = eviction_.pending_bytes();
+    for (const Hold& hold : holds)  // no record is evicted to make room for these
+      if (hold.kind == HoldKind::retired_copy) pending += hold.bytes;
+    const bool is_measured = measure();
+    cost_ = Clock::now() - began;
+    if (!is_measured) return finish_pass(false);
     if (measured_.free_on_volume < 2 * mib && context_.reserve.release(*context_.volume))
       return finish_pass(true);
+    // With evictions the space is always near the headroom, so a backup may use half of that.
+    const bool is_low = budget_.available() < (evicts() ? headroom() / 2 : headroom());
+    findings_.set(is_low ? findings_of_holds(holds, headroom() / 2) : Findings());
+    if (!is_tight()) return finish_pass(false);
+    if (!was_tight) return finish_pass(true);
+    make_holds_yield(holds, is_low);
     // Only the limit counts. Another program that fills the volume must not cost any records.
     const std::int64_t left = measured_.free_in_limit - measured_.reserve + pending;
     if (!evicts() || left >= headroom()) return finish_pass(false);
-    eviction_.evict(partitions_(), headroom() * 5 / 4 - left,
+    eviction_.evict(contents_.partitions(), headroom() * 5 / 4 - left,
                     [self = shared_from_this()](bool any) { self->finish_pass(any); });
   }
 
   // Listing a large directory takes a while, so the pauses grow with it.
   void finish_pass(bool repeat) {
     const std::int64_t left = budget_.available();
-    const Millis interval(left < headroom() ? 200 : left < 1024 * mib ? 1000 : 5000);
+    const Millis interval(is_tight() ? 200 : left < 1024 * mib ? 1000 : 5000);
     const auto after = [&](Millis least, int factor) {
       return Clock::now() + std::max<Clock::duration>(least, factor * cost_);
     };
@@ -138,7 +190,8 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
 
   Context& context_;
   DiskBudget& budget_;
-  const ListPartitions partitions_;
+  const DiskContents contents_;
+  FindingSlot findings_{context_.findings};
 
   // For the running pass.
   DiskEviction eviction_;
@@ -156,8 +209,23 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
 
 }  // namespace
 
-Result<void> start_disk_keeper(Context& context, ListPartitions partitions) {
-  return std::make_shared<DiskKeeper>(context, std::move(partitions))->start();
+Result<void> start_disk_keeper(Context& context, DiskContents contents) {
+  return std::make_shared<DiskKeeper>(context, std::move(contents))->start();
+}
+
+Holds merge_holds(const Holds& holds) {
+  std::map<std::tuple<HoldKind, std::string_view, std::string_view>, std::size_t> indexes;
+  Holds merged;
+  for (const Hold& hold : holds) {
+    const auto [found, is_new] =
+        indexes.try_emplace({hold.kind, hold.owner, hold.topic}, merged.size());
+    if (is_new) merged.push_back({hold.kind, hold.owner, hold.topic});
+    Hold& sum = merged[found->second];
+    sum.bytes += hold.bytes;
+    sum.age = std::max(sum.age, hold.age);
+  }
+  std::ranges::stable_sort(merged, std::greater(), &Hold::bytes);
+  return merged;
 }
 
 }  // namespace varve::inline v0::stream

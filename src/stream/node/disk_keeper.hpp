@@ -1,4 +1,5 @@
-// Measures a node's disk space for its DiskBudget, reports shortages, and starts evictions.
+// Measures a node's disk space for its DiskBudget, reports shortages, and frees space before
+// producers are refused.
 #pragma once
 
 #include <functional>
@@ -9,10 +10,17 @@
 
 namespace varve::inline v0::stream {
 
-using ListPartitions = std::function<std::vector<std::shared_ptr<Partition>>()>;
+// Both are called on a worker.
+struct DiskContents {
+  std::function<std::vector<std::shared_ptr<Partition>>()> partitions{};  // that may be evicted
+  std::function<Holds()> holds{};
+};
 
 // Measures once, and then on the context's executor until that stops. Errors:
 // varve::Errc::invalid_argument if the volume cannot measure what DiskLimits::bytes_max limits.
-VARVE_EXPORT Result<void> start_disk_keeper(Context& context, ListPartitions partitions);
+VARVE_EXPORT Result<void> start_disk_keeper(Context& context, DiskContents contents);
+
+// As DiskReport::holds.
+Holds merge_holds(const Holds& holds);
 
 }  // namespace varve::inline v0::stream

@@ -79,7 +79,8 @@ class LocalNode final : public BrokerNode {
       if (!restore.entries.empty()) metadata_.write(restore.entries, nullptr);
       Restore::confirm(context_);
     });
-    VARVE_TRY(start_disk_keeper(context_, [this] { return catalog_.partitions(); }));
+    VARVE_TRY(start_disk_keeper(
+        context_, {[this] { return catalog_.partitions(); }, [this] { return holds(); }}));
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
@@ -129,6 +130,7 @@ class LocalNode final : public BrokerNode {
     catalog_.count(counters);
     shard_.count(counters);
   }
+  Holds holds() override { return holds_in(catalog_.partitions()); }
 
  private:
   ShareRetryRules retry_rules(const std::string& group) const {

@@ -1,10 +1,13 @@
 #include "stream/node/node_service.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <vector>
 
-#include "stream/node/append_pacer.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "stream/base/disk_probe.hpp"
+#include "stream/node/append_pacer.hpp"
+#include "stream/node/disk_keeper.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
 #include "stream/partition/replica_selector.hpp"
@@ -71,6 +74,17 @@ void NodeService::probe_disk(const Done<Result<void>>& done) {
 
 void NodeService::call_after(Millis delay, const std::function<void()>& task) {
   node_.context().executor.at(Clock::now() + delay, task);
+}
+
+void NodeService::describe_disk(const Done<DiskReport>& done) {
+  node_.context().executor.post_flush([this, done] {
+    const DiskBudget& budget = *node_.context().disk;
+    DiskReport report{budget.is_full()};
+    if (budget.is_limited())
+      report.available_bytes = report.is_full ? 0 : std::max<std::int64_t>(budget.available(), 0);
+    if (!is_closed()) report.holds = merge_holds(node_.holds());
+    done(std::move(report));
+  });
 }
 
 BrokerCounters NodeService::counters() const {

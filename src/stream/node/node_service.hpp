@@ -25,6 +25,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
   bool is_closed() const override { return node_.context().closed; }
   std::string location() const override { return node_.context().volume->describe(); }
   void disk_space(const Done<DiskSpace>& done) override;
+  void describe_disk(const Done<DiskReport>& done) override;
   BrokerCounters counters() const override;
   std::shared_ptr<void> count_connection() override;
   bool has_excess_connections() const override;

@@ -171,10 +171,27 @@ void LocalPartition::delete_below(std::int64_t offset, std::int64_t start,
   PartitionArchive* archive = state().archive();
   if (auto truncated = archive ? archive->truncate_prefix(offset) : Result<void>(); !truncated)
     return done({to_status(truncated.error())});
-  if (auto truncated = state().log()->core().truncate_prefix(as_offset(offset)); !truncated)
+  Log& log = state().log()->core();
+  // If the pin cannot be stored, the backup loses the records and moves to a later point in time.
+  if (holds().first_for_backups(offset) < offset &&
+      log.pin(deletion_pin, as_offset(offset), {.expire_after = Millis(1)})) {
+    state().hide_below(offset);
+  } else if (auto truncated = log.truncate_prefix(as_offset(offset)); !truncated) {
     return done({note_failure(truncated.error())});
+  }
   state().wake_watchers();
   done({{}, view().start});
+}
+
+// After a failure the records stay hidden, and the next opening tries again.
+void LocalPartition::resume_deletion() {
+  Log& log = state().log()->core();
+  const auto pin = log.find_pin(deletion_pin).value_or(std::nullopt);
+  if (!pin) return;
+  const std::int64_t hidden = as_number(pin->offset);
+  state().hide_below(hidden);
+  const std::int64_t start = holds().first_for_backups(hidden);
+  if (log.truncate_prefix(as_offset(start)) && start == hidden) (void)log.unpin(deletion_pin);
 }
 
 bool LocalPartition::is_unsettled(std::int64_t offset, bool impatient) const {

@@ -26,6 +26,8 @@ class LocalPartition final : public Partition {
 
  private:
   static constexpr Clock::time_point never = Clock::time_point::max();
+  // Stores the offset of a DeleteRecords while a backup keeps the records below it in the log.
+  static constexpr std::string_view deletion_pin = "varve.deleted";
 
   std::shared_ptr<LocalPartition> shared() {
     return std::static_pointer_cast<LocalPartition>(shared_from_this());
@@ -53,6 +55,7 @@ class LocalPartition final : public Partition {
                       const SentAfter& sent_after = {});
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
+  void resume_deletion() override;
 
   Flusher::Member flushes_{*this, state(), std::bind_front(&LocalPartition::on_sync_failure, this)};
   // From then on a request opens the partition. `never` while it is online, and once it is closed.

@@ -54,6 +54,7 @@ Result<void> LocalPartition::load() {
   if (epochs.current() > 0) state().set_epochs(epochs);
   VARVE_TRY(state().check());
   VARVE_TRY(abort_orphans());
+  if (log) resume_deletion();
   VARVE_TRY(apply_policies());
   rewind_offsets(loss);
   mark_online();

@@ -186,11 +186,15 @@ Result<void> Partition::apply_policies() {
   // The log is closed before the partition is destroyed.
   if (compaction)
     compaction = partition_compaction(*compaction, settings_->rules.levels, context_, state_);
-  VARVE_TRY(tiered ? state_.archive()->set_retention(log, settings_->local_retention,
-                                                     settings_->retention)
-                   : log.set_retention(settings_->retention));
+  VARVE_TRY(apply_retention());
   space_->fit_segments(log);
   return log.set_compaction(compaction);
+}
+
+Result<void> Partition::apply_retention() {
+  Log& log = state_.log()->core();
+  if (!state_.archive()) return log.set_retention(settings_->retention);
+  return state_.archive()->set_retention(log, settings_->local_retention, settings_->retention);
 }
 
 // Readers must know the archive before local retention deletes anything.
@@ -250,9 +254,6 @@ void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
       if (!now.status.ok()) return done({now.status});
       if (!settings_->deletes)
         return done({{Errc::policy_violation, "the topic's cleanup.policy lacks 'delete'"}});
-      if (backups() > 0)
-        return done(
-            {{Errc::policy_violation, "a backup needs these records; wait for it or stop it"}});
       const std::int64_t wanted = offset == -1 ? now.high_watermark : offset;
       if (wanted >= 0 && wanted <= now.high_watermark) {
         if (auto synced = sync_cached(now, wanted); !synced)
@@ -273,7 +274,7 @@ void Partition::evict(const SegmentInfo& last, std::uint64_t size, Done<Status> 
                     sealed = last.sealed]() -> Status {
     if (state_.snapshot_offset() < end) store_snapshot();
     const PartitionView now = replica_view();
-    if (!now.log || !is_evictable() || backups() > 0 || end > first_held(now.stable))
+    if (!now.log || !is_evictable() || holds().has_backup() || end > first_held(now.stable))
       return {Errc::policy_violation, "the partition has changed"};
     Log& log = now.log->core();
     if (!sealed) {

@@ -61,6 +61,17 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The greatest offset of an eviction or a DeleteRecords that has begun here. It may be under way.
   std::int64_t deleting_below() const { return std::max(evicted_below(), requested_start_.load()); }
 
+  // Keeps the leader's records in place for a backup: retention and compaction wait, and records
+  // that DeleteRecords has hidden stay in the log. An unbroken hold of that backup continues.
+  void hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> done);
+  const PartitionHolds& holds() const { return state_.holds(); }
+  // Unlike the other members, the next three may wait for the disk.
+  // Nullopt unless this replica has led ever since the hold began.
+  std::optional<BackupHold> unbroken_hold(std::uint64_t backup) const;
+  void end_hold(std::uint64_t backup);
+  // Adds what keeps this replica's records, except for backups.
+  void list_holds(Holds& all) const;
+
   // Completes when all that was acknowledged before is visible. Opens a local log if necessary. On
   // a leader it takes a round trip to a majority.
   virtual void settle(Done<Status> done) = 0;
@@ -90,7 +101,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionDescription describe(bool with_producers) const;
   DamageWatch& damage() const { return state_.damage(); }
   const std::string& folder() const { return state_.folder(); }
-  std::atomic<int>& backups() { return state_.backups(); }
   void count_read(std::size_t size) { bytes_out_ += size; }
 
   virtual void watch(std::shared_ptr<Watcher> watcher) { state_.watch(std::move(watcher)); }
@@ -112,7 +122,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The greatest such offset, which may be beyond this replica's end.
   std::int64_t deleted_below() const { return state_.deleted_below(); }
   // The lowest offset that a restore from snapshots may have to undo, or `limit` if that is less.
-  std::int64_t first_held(std::int64_t limit) const { return state_.first_held(limit); }
+  std::int64_t first_held(std::int64_t limit) const { return holds().first_in_window(limit); }
   // See PartitionPorts. Errors: varve::Errc::closed while the log is not open.
   bool has_notes() const { return ports_.append_note != nullptr; }
   virtual void append_note(const LogNote& /*note*/, const Done<Result<void>>& done) {
@@ -154,6 +164,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // For DeleteRecords, with an `offset` up to the high watermark. `start` is the start offset.
   virtual void delete_below(std::int64_t offset, std::int64_t start,
                             const Done<OffsetResult>& done) = 0;
+  // Deletes the hidden records of the open log that no hold keeps any more.
+  virtual void resume_deletion() = 0;
 
   const TopicSettings& settings() const { return *settings_; }
   // `on_rolled` gets the end of each sealed segment, on any thread. It has a snapshot stored, which
@@ -182,6 +194,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
  private:
   Result<void> configure_archive();
+  Result<void> apply_retention();
   void save_times(bool closing);
 
   Context& context_;

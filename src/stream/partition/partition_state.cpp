@@ -94,19 +94,9 @@ Result<std::string> PartitionState::export_producers() const {
 std::int64_t PartitionState::compaction_limit() const {
   const std::lock_guard lock(mutex_);
   if (transactions_stale_) return 0;
-  if (backups_ > 0) return 0;
-  return recent_commits_.first_held(
+  if (holds_.has_backup()) return 0;
+  return holds_.first_in_window(
       producers_.stable_offset(std::min(snapshot_offset_, high_watermark())));
-}
-
-void PartitionState::hold_commits_for(Millis time) {
-  const std::lock_guard lock(mutex_);
-  recent_commits_.keep_for(time);
-}
-
-std::int64_t PartitionState::first_held(std::int64_t limit) const {
-  const std::lock_guard lock(mutex_);
-  return recent_commits_.first_held(limit);
 }
 
 void PartitionState::publish(const PartitionLog& log) {
@@ -290,7 +280,7 @@ Result<std::int64_t> PartitionState::restore(const PartitionLog* log) {
   if (start > 0) producers_.reset_sequences();
   if (stored) producers_ = *std::move(stored);
   // The snapshot does not say which of its commits are recent.
-  if (producers_.has_coordinator_epochs()) recent_commits_.add(start);
+  if (producers_.has_coordinator_epochs()) holds_.add_commit(start);
   update_charge();
   return offset;
 }
@@ -306,7 +296,7 @@ Result<void> PartitionState::apply(const StoredBatch& batch, const std::optional
                        marker ? INT64_MAX : batch.min_timestamp,
                        marker ? INT64_MIN : header.max_timestamp, header.size});
   }
-  if (marker && marker->commit) recent_commits_.add(producers_.stable_offset(end_));
+  if (marker && marker->commit) holds_.add_commit(producers_.stable_offset(end_));
   producers_.add(header, marker, batch.base_time_ms, window_);
   producers_.note_sender(header.producer.id, sent_after);
   update_charge();
@@ -386,7 +376,7 @@ void PartitionState::apply_stored(const BatchView& batch) {
   if (!stored) return;
   const auto marker = parse_marker(stored->batch, stored->header);
   if (marker && marker->commit)
-    recent_commits_.add(producers_.stable_offset(stored->header.base_offset));
+    holds_.add_commit(producers_.stable_offset(stored->header.base_offset));
   producers_.add(stored->header, marker, batch.append_time.time_since_epoch().count(), window_);
   update_charge();
 }

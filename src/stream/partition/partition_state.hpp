@@ -11,10 +11,10 @@
 
 #include "stream/base/id_budget.hpp"
 #include "stream/format/stored_batch.hpp"
+#include "stream/partition/partition_holds.hpp"
 #include "stream/partition/partition_ports.hpp"
 #include "stream/partition/partition_reader.hpp"
 #include "stream/partition/producer_state.hpp"
-#include "stream/partition/recent_commits.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -49,8 +49,8 @@ class VARVE_EXPORT PartitionState {
   std::int64_t end() const { return end_; }  // of the applied batches
   std::int64_t high_watermark() const { return high_watermark_; }
   std::int64_t deleted_below() const { return deleted_below_; }  // the log may hold such records
-  // How many backups have yet to copy the log. They stop compaction and DeleteRecords.
-  std::atomic<int>& backups() { return backups_; }
+  PartitionHolds& holds() { return holds_; }
+  const PartitionHolds& holds() const { return holds_; }
   bool is_watched() const { return watched_; }
 
   // Unless the status is success, the view has nothing else. `whole` overrides that.
@@ -61,9 +61,6 @@ class VARVE_EXPORT PartitionState {
   Result<std::string> export_producers() const;
   // The offset below which batches may be rewritten.
   std::int64_t compaction_limit() const;
-  // See RecentCommits.
-  void hold_commits_for(Millis time);
-  std::int64_t first_held(std::int64_t limit) const;
   auto read_producers(const auto& read) const {
     const std::lock_guard lock(mutex_);
     return read(producers_);
@@ -172,7 +169,7 @@ class VARVE_EXPORT PartitionState {
   std::shared_ptr<PartitionLog> log_;
   std::shared_ptr<PartitionArchive> archive_;
   ProducerState producers_;
-  RecentCommits recent_commits_;
+  PartitionHolds holds_;
   std::int64_t snapshot_offset_ = 0;
   bool caches_ = false;
   std::int64_t uncached_end_ = 0;  // from require_sync()
@@ -181,7 +178,6 @@ class VARVE_EXPORT PartitionState {
   bool transactions_stale_ = false;  // changes under both locks
   std::uint64_t aborted_revision_ = 0;
   std::set<std::shared_ptr<Watcher>, Watcher::OldestFirst> watchers_;
-  std::atomic<int> backups_{0};
   std::atomic<bool> watched_{false};
   std::atomic<std::int64_t> end_{0};
   std::atomic<std::int64_t> high_watermark_{0};

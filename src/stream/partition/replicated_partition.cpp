@@ -34,7 +34,7 @@ void ReplicatedPartition::post_after(Millis delay, std::function<void(Self&)> wo
 }
 
 void ReplicatedPartition::start() {
-  state().hold_commits_for(ports().snapshot_spread);
+  state().holds().set_window(ports().snapshot_spread);
   post(shared(), &Self::open);
 }
 

@@ -90,6 +90,7 @@ class ReplicatedPartition final : public Partition {
   void move_pin();
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
+  void resume_deletion() override { trim(Millis(0)); }
   void share_deletion();
   void trim(Millis retry_after);
   void request_donation();

@@ -68,7 +68,7 @@ void ReplicatedPartition::after_apply() {
 
 void ReplicatedPartition::move_pin() {
   const std::int64_t stable = state().producers().stable_offset(state().end());
-  const std::int64_t held = state().first_held(stable);
+  const std::int64_t held = first_held(stable);
   pin_->move_to(as_offset(held));
   if (held == stable || std::exchange(pin_move_due_, true)) return;
   post_after(replica_retry, [](Self& self) {
@@ -179,7 +179,8 @@ void ReplicatedPartition::share_deletion() {
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
-  const std::int64_t start = state().first_held(std::min(trim_to_, state().end()));
+  const std::int64_t start =
+      holds().first_for_backups(first_held(std::min(trim_to_, state().end())));
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();
     // The replicator reports a failure of the log.

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/api/holds.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/time_range.hpp"
 #include "stream/partition/partition_log.hpp"
@@ -26,6 +27,13 @@ struct ArchivedPart {
   Task evict{};  // drops the cached copy, so that an object that was repaired is read again
   // Instead of `log`, if these offsets are in no readable object.
   std::optional<DamagedRange> damage{};
+  std::string key{};  // within the store
+};
+
+// No two objects with different records have the same key.
+struct ObjectKeys {
+  std::vector<std::string> keys{};
+  Offset end{};  // of the last one
 };
 
 // The history of one partition, which is listed when it is first needed. Any thread.
@@ -38,11 +46,12 @@ class PartitionArchive {
   // The size of its objects; 0 until they have been listed. Never blocks.
   virtual std::uint64_t size_bytes() const = 0;
 
-  // These three wait for the disk only. After configure(), the log's retention deletes only what is
+  // These four wait for the disk only. After configure(), the log's retention deletes only what is
   // archived. Objects are deleted in the background.
   virtual Result<void> configure(Log& log) = 0;
   virtual Result<void> set_retention(Log& log, const Retention& local, const Retention& total) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
+  virtual void list_holds(const PartitionView& view, const std::string& topic, Holds& all) = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
   // when another attempt is worthwhile. If the cache is full, `ready` is not called.
@@ -58,9 +67,11 @@ class PartitionArchive {
                                                   const FindTimeRange& request, std::int64_t begin,
                                                   bool may_wait) = 0;
 
-  // Runs `lookup` on a thread that may wait for the store, as the next four members do.
+  // Runs `lookup` on a thread that may wait for the store, as the next five members do.
   virtual void post(Task lookup) = 0;
   virtual Result<ArchivedPart> open(std::int64_t offset) = 0;
+  // Of the first objects that end after `offset`.
+  virtual Result<ObjectKeys> keys_from(std::int64_t offset, std::size_t count_max) = 0;
   virtual Result<std::int64_t> find(Timestamp time, Log& local) = 0;
   virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
   virtual Result<std::int64_t> end_offset(const Log& local) = 0;  // of what is uploaded
@@ -110,6 +121,12 @@ class Tiering {
   // Whether that log has been tiered, whatever its topic's settings say now.
   virtual bool was_tiered(Log& log) const = 0;
 
+  // For a copy of a replica, without the store: the offset below which local retention has been
+  // allowed to delete records, here or on the leader, whose log begins at `leader_start`. It is 0 if
+  // the cluster may have been restored since the copy was in use, because a restore does not bring
+  // deleted objects back. Waits for the disk only.
+  virtual Offset archived_below(const Log& log, Offset leader_start) const = 0;
+
   // The next four members wait for the store.
 
   // `log` is a copy of that folder. Compare the result with the metadata's start offset afterwards,
@@ -148,6 +165,7 @@ struct ClusterTierPorts {
   // Stores remote.storage.enable=true with the topic. Any node may ask.
   std::function<void(std::string topic, Done<Status>)> mark_tiered{};
   std::function<void(Done<Status>)> sync{};  // completes when this node has all earlier changes
+  bool is_member = false;                    // it had joined its cluster before this start
 };
 
 // The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of

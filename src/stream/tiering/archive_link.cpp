@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "stream/tiering/tier_context.hpp"
+#include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -14,6 +15,12 @@ namespace {
 // The name of this pin is the link. It expires at once, so it holds no records.
 constexpr std::string_view link_prefix = "varve.archive.history.";
 constexpr PinOptions link_options{.expire_after = Millis(1)};
+
+constexpr std::string_view restore_pin_prefix = "varve.archive.restore.";
+
+std::string restore_pin_name(std::string_view token) {
+  return fmt::format("{}{:016x}", restore_pin_prefix, detail::checksum(bytes(token)));
+}
 
 std::string link_name(const ArchiveLink& link) {
   if (!link.history) return fmt::format("{}unknown", link_prefix);
@@ -74,6 +81,30 @@ Result<void> store_link(Log& log, const ArchiveLink& link) {
   if (named && named->offset < wanted && !named->expired_at(moved.updated))
     VARVE_TRY(set_pin(log, name, wanted, link_options));
   return {};
+}
+
+Result<void> confirm_link(Log& log, const ArchiveLink& link, std::string_view restore_token) {
+  if (restore_token.empty()) return {};
+  VARVE_TRY_ASSIGN(const auto pins, log.pins());
+  const std::string name = restore_pin_name(restore_token);
+  std::optional<NamedPin> own;
+  Timestamp latest{};
+  for (const NamedPin& pin : pins) {
+    latest = std::max(latest, pin.updated);
+    if (pin.name == name)
+      own = pin;
+    else if (pin.name.starts_with(restore_pin_prefix))
+      VARVE_TRY(log.unpin(pin.name));
+  }
+  // As above, it must hold no records even if the clock stands still.
+  if (!own || (own->offset < link.verified && !own->expired_at(latest)))
+    VARVE_TRY(set_pin(log, name, link.verified, link_options));
+  return {};
+}
+
+bool is_link_confirmed(const Log& log, std::string_view restore_token) {
+  return restore_token.empty() ||
+         log.find_pin(restore_pin_name(restore_token)).value_or(std::nullopt).has_value();
 }
 
 }  // namespace varve::inline v0::stream

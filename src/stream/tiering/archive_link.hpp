@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 #include "varve/log.hpp"
 
@@ -29,5 +30,10 @@ Result<std::optional<ArchiveLink>> read_link(const Log& log);
 // After a crash, `verified` is never higher than the stored history warrants. It is raised to the
 // log's start. Writes nothing if nothing changes. One thread at a time.
 Result<void> store_link(Log& log, const ArchiveLink& link);
+
+// Stores that the link was confirmed after the restore with that token, which is empty if there has
+// been none. Call it after store_link().
+Result<void> confirm_link(Log& log, const ArchiveLink& link, std::string_view restore_token);
+bool is_link_confirmed(const Log& log, std::string_view restore_token);
 
 }  // namespace varve::inline v0::stream

@@ -11,6 +11,7 @@
 #include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "stream/transaction/restores.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -20,6 +21,7 @@ constexpr const char* binding_key = "tier/owner";  // in the metadata table
 constexpr const char* probe_object = "probe";
 constexpr std::string_view topic_magic = "VARVETOP";
 constexpr Millis owner_check_interval{60'000};
+constexpr Check store_unclaimed{"store-unclaimed", Severity::warning};
 
 std::string topic_object(const std::string& name) { return "topics/" + name + ".topic"; }
 
@@ -93,21 +95,25 @@ Result<void> Bucket::probe(const std::stop_token& stop) {
   return store_.list(probe_object, stop).and_then([](auto&&) { return Result<void>(); });
 }
 
-Result<void> Bucket::tolerate_outage(const Result<void>& checked) const {
+// A missing bucket is taken for a typing error, unless these settings have worked before.
+Result<void> Bucket::tolerate_failure(const Result<void>& checked, bool has_worked) const {
   if (checked) return {};
-  const bool late = checked.error().code() == std::errc::operation_canceled;
-  if (!late && !is_outage(checked.error())) return checked;
-  const std::string error = late ? fmt::format("{} did not respond within {} s", store_.describe(),
-                                               StartDeadline::limit.count())
-                                 : checked.error().message();
+  const Error& cause = checked.error();
+  if (cause == varve::Errc::corrupt || cause == varve::Errc::unsupported_format ||
+      (cause == varve::Errc::invalid_argument && !has_worked))
+    return checked;
+  const std::string error = cause.code() == std::errc::operation_canceled
+                                ? fmt::format("{} did not respond within {} s", store_.describe(),
+                                              StartDeadline::limit.count())
+                                : cause.message();
   context_.broker.log(LogLevel::warn, "tier_unreachable", {{"error", error}});
   return {};
 }
 
-Result<void> Bucket::check_access() {
+Result<void> Bucket::check_access(bool is_member) {
   StartDeadline deadline;
   VARVE_TRY(deadline.arm());
-  return tolerate_outage(probe(deadline.token()));
+  return tolerate_failure(probe(deadline.token()), is_member);
 }
 
 // The id is committed before the store gets it, so the next controller continues with the same one.
@@ -134,14 +140,15 @@ Result<void> Bucket::open(Table& metadata) {
   StartDeadline deadline;
   if (confirmed) VARVE_TRY(deadline.arm());
   const auto owner = StoreOwner::read(store_, deadline.token());
-  Result<void> opened = owner.has_value() ? Result<void>() : owner.error();
+  const bool has_worked = url_ == store_.describe();
+  if (!owner.has_value())
+    return confirmed ? tolerate_failure(owner.error(), has_worked) : owner.error();
   // A broker that has nothing in its old store may move to an empty one.
-  if (opened && !*owner && url_ != store_.describe() && !has_tiered_topics(*context_.metadata))
-    confirmed = false;
-  if (opened) opened = confirmed ? check_same(*owner) : take_over(*owner, metadata);
-  if (opened) opened = probe(confirmed ? deadline.token() : std::stop_token());
-  if (opened) return confirmed && url_ == store_.describe() ? Result<void>() : store_binding(true);
-  return confirmed ? tolerate_outage(opened) : opened;
+  if (!*owner && !has_worked && !has_tiered_topics(*context_.metadata)) confirmed = false;
+  VARVE_TRY(confirmed ? check_same(*owner) : take_over(*owner, metadata));
+  if (const auto probed = probe(confirmed ? deadline.token() : std::stop_token()); !probed)
+    return confirmed ? tolerate_failure(probed, has_worked) : probed;
+  return confirmed && has_worked ? Result<void>() : store_binding(true);
 }
 
 Result<void> Bucket::store_binding(bool confirmed) {
@@ -173,21 +180,45 @@ Result<std::string> Bucket::check_owner(bool stores_binding) {
   const std::string earlier = std::exchange(claim_, owns ? std::string() : claim_text(id));
   if (owns && !earlier.empty())
     context_.broker.log(LogLevel::info, "tier_claimed", {{"store", store_.describe()}});
-  if (!owns && (claim_ != earlier || Clock::now() >= warn_at_)) {
-    warn_at_ = Clock::now() + owner_check_interval;
-    context_.broker.log(
-        LogLevel::warn, "tier_unclaimed",
-        {{"store", store_.describe()},
-         {"claim_id", claim_},
-         {"remedy",
-          fmt::format(
-              "this broker only reads the store, so its disk fills. If no other copy of it is to "
-              "use the store, run 'varve archive claim {} {}{}'",
-              store_.describe(), claim_, owner ? "" : " --empty")}});
+  if (owns) {
+    findings_.clear();
+  } else {
+    const std::string advice = advise_copy(owner);
+    findings_.set(
+        {{store_unclaimed,
+          "this broker is a copy that only reads its object store, so its disk fills", advice}});
+    if (std::exchange(advice_, advice) != advice || claim_ != earlier || Clock::now() >= warn_at_) {
+      warn_at_ = Clock::now() + owner_check_interval;
+      context_.broker.log(LogLevel::warn, "tier_unclaimed",
+                          {{"store", store_.describe()}, {"claim_id", claim_}, {"remedy", advice}});
+    }
   }
   checked_id_ = id;
   check_at_ = Clock::now() + (owns ? owner_check_interval : Millis(0));
   return claim_;
+}
+
+// It names the claim only once the owner has been silent for as long as a claim would watch it.
+std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
+  const Clock::time_point asked = Clock::now();
+  const auto sign = SignOfLife::read(store_, context_.stop.get_token());
+  if (sign.has_value() && std::exchange(watched_, *sign) != *sign) watched_since_ = Clock::now();
+  if (!sign.has_value() || (*sign && asked < watched_since_ + (*sign)->silence()))
+    return "nothing in a rehearsal; the original may be running, and needs its store";
+  return fmt::format(
+      "the original shows no sign of life; only if this copy replaces it for good, run 'varve "
+      "archive claim {} {}{}'",
+      store_.describe(), claim_, owner ? "" : " --empty");
+}
+
+// One writer is enough, so a node writes only if no other has since it last looked.
+Result<void> Bucket::show_life() {
+  const std::stop_token stop = context_.stop.get_token();
+  const auto found = SignOfLife::read(store_, stop).value_or(std::nullopt);
+  if (found && shown_ && std::exchange(shown_, found) != found) return {};
+  shown_ = {static_cast<std::int64_t>(detail::random_bits(nullptr)),
+            SignOfLife::period_for(context_.broker.options.tier.interval)};
+  return shown_->write(store_, stop);
 }
 
 // Every step can be repeated after a crash. The store's owner changes last.

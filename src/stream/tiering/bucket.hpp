@@ -8,30 +8,35 @@
 #include <vector>
 
 #include "stream/tiering/object_deleter.hpp"
+#include "stream/tiering/sign_of_life.hpp"
 #include "stream/tiering/store_owner.hpp"
 #include "stream/tiering/tier_context.hpp"
 
 namespace varve::inline v0::stream {
 
-// One thread at a time for the owner, and one for the topics.
+// One thread at a time for the owner, one for its sign of life, and one for the topics.
 class Bucket {
  public:
   explicit Bucket(TierContext& context) : context_(context), store_(*context.store) {}
 
-  // Takes an empty store, recognizes the broker's own, or rebuilds from another's. An outage is no
-  // error for a broker that already owns the store.
+  // Takes an empty store, recognizes the broker's own, or rebuilds from another's. A store that fails
+  // or refuses requests is no error for a broker that already owns it.
   Result<void> open(Table& metadata);
 
   // For a node of a cluster, in place of open(). The controller takes an empty store for the
   // cluster. Returns false until that has happened.
   Result<bool> join(bool is_controller);
 
-  // At the start of a cluster's node. Fails if the store refuses to store, list or delete objects.
-  Result<void> check_access();
+  // At the start of a cluster's node. Warns if the store does not store, list and delete objects.
+  // Fails only if the node has never been a member, and its settings name no usable bucket.
+  Result<void> check_access(bool is_member);
 
   // Returns the ID with which to claim the store; empty if this broker owns it. Fails if it is an
   // unrelated broker's. An owner asks once a minute. `stores_binding`: it may write the metadata.
   Result<std::string> check_owner(bool stores_binding);
+
+  // While the broker owns the store, call it once in each SignOfLife::period.
+  Result<void> show_life();
 
   // Stores the descriptions of tiered topics that have changed, also after one is refused.
   Result<void> describe_topics(const std::vector<TopicPtr>& topics);
@@ -46,7 +51,8 @@ class Bucket {
  private:
   Uuid own_id() const;
   Result<void> probe(const std::stop_token& stop);
-  Result<void> tolerate_outage(const Result<void>& checked) const;
+  Result<void> tolerate_failure(const Result<void>& checked, bool has_worked) const;
+  std::string advise_copy(const std::optional<StoreOwner>& owner);
   Result<std::optional<TopicMetadata>> read_topic(const std::string& key);
   Result<void> check_same(const std::optional<StoreOwner>& owner) const;
   Result<bool> load_binding();
@@ -62,8 +68,13 @@ class Bucket {
   Uuid id_{};  // with which it last owned the store
   Uuid checked_id_{};
   std::string claim_;
+  std::string advice_;  // to a copy that does not own the store
   Clock::time_point warn_at_{};
-  std::string url_;  // where the broker last found its data
+  std::optional<SignOfLife> watched_;  // the owner's, as such a copy last saw it
+  Clock::time_point watched_since_{};
+  FindingSlot findings_{context_.broker.findings};
+  std::optional<SignOfLife> shown_;  // as show_life() last saw or wrote it
+  std::string url_;                  // where the broker last found its data
   bool joined_ = false;
   bool orphans_reported_ = false;
   Clock::time_point check_at_{};

@@ -23,6 +23,15 @@ Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id, Em
   return claim_store(store, claim_id, empty);
 }
 
+Result<void> force_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+  return claim_store(store, claim_id, empty);
+}
+
+Result<void> check_forced_claim(tier::ObjectStore& store, std::string_view claim_id,
+                                EmptyStore empty) {
+  return claim_store(store, claim_id, empty);
+}
+
 Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadata*/) {
   return refuse_store(context);
 }

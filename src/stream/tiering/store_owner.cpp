@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
+#include "stream/tiering/sign_of_life.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -91,8 +92,10 @@ std::string claim_text(const Uuid& id) {
 
 namespace {
 
-Result<StoreOwner> plan_claim(tier::ObjectStore& store, std::string_view claim_id,
-                              EmptyStore empty) {
+enum class Claim : std::uint8_t { checked, forced };
+
+Result<StoreOwner> plan_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty,
+                              Claim how) {
   const auto refuse = [](std::string why) {
     return Error(varve::Errc::invalid_argument, std::move(why));
   };
@@ -110,18 +113,39 @@ Result<StoreOwner> plan_claim(tier::ObjectStore& store, std::string_view claim_i
     return refuse(
         store.describe() +
         " belongs to another broker than the one that was restored; check the URL and the ID");
+  if (how == Claim::checked && owner && owner->id != *id) {
+    VARVE_TRY_ASSIGN(const bool is_alive, is_owner_alive(store));
+    if (is_alive) {
+      return Error(
+          varve::Errc::locked,
+          "the owner of " + store.describe() +
+              " is running, and a claim would let the copy delete its records. A rehearsal "
+              "needs no claim. Otherwise stop the owner first, or add --force (force_claim)");
+    }
+  }
   return StoreOwner{*id, owner ? owner->rebuilds : 0};
 }
 
 }  // namespace
 
 Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
-  VARVE_TRY(plan_claim(store, claim_id, empty));
+  VARVE_TRY(plan_claim(store, claim_id, empty, Claim::checked));
   return {};
 }
 
 Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
-  VARVE_TRY_ASSIGN(const StoreOwner owner, plan_claim(store, claim_id, empty));
+  VARVE_TRY_ASSIGN(const StoreOwner owner, plan_claim(store, claim_id, empty, Claim::checked));
+  return owner.write(store, {});
+}
+
+Result<void> check_forced_claim(tier::ObjectStore& store, std::string_view claim_id,
+                                EmptyStore empty) {
+  VARVE_TRY(plan_claim(store, claim_id, empty, Claim::forced));
+  return {};
+}
+
+Result<void> force_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+  VARVE_TRY_ASSIGN(const StoreOwner owner, plan_claim(store, claim_id, empty, Claim::forced));
   return owner.write(store, {});
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "stream/format/wire.hpp"
+#include "stream/tiering/store_refusals.hpp"
 #include "stream/tiering/tier_records.hpp"
 #include "varve/tier/archive.hpp"
 
@@ -30,6 +31,10 @@ struct TierContext {
   std::atomic<std::uint64_t> uploads{0};
   std::atomic<std::uint64_t> uploaded_bytes{0};
   std::atomic<std::uint64_t> errors{0};
+  StoreRefusals refusals{broker.findings};
+
+  // Empty unless the broker has been restored.
+  std::string restore_token() const { return metadata->get(restore_token_key()).value_or(""); }
 };
 
 // Whether the store as a whole is unavailable, so that the next request would fare no better.
@@ -80,6 +85,7 @@ class TierTask {
   void finish(Work work) {
     Result<void> result = Error(std::make_error_code(std::errc::not_enough_memory));
     (void)detail::guarded([&] { result = work(); });
+    context_.refusals.note(refusal_, result);
     if (result) {
       if (failing_.exchange(false))
         context_.broker.log(LogLevel::info, "tier_recovered", {{"task", name_}});
@@ -107,6 +113,7 @@ class TierTask {
   std::atomic<bool> failing_{false};
   Clock::time_point retry_at_{};
   std::error_code cause_;
+  StoreRefusals::Entry refusal_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -47,7 +47,8 @@ class TierManager final : public Tiering {
   TierManager(Context& broker, ClusterTierPorts ports)
       : context_{broker, broker.options.tier.store},
         is_controller_(ports.is_controller),
-        mark_tiered_(ports.mark_tiered) {
+        mark_tiered_(ports.mark_tiered),
+        is_member_(ports.is_member) {
     context_.metadata = cluster_tier_records(std::move(ports), context_.stop.get_token());
   }
   ~TierManager() override { TierManager::stop(); }
@@ -67,7 +68,9 @@ class TierManager final : public Tiering {
     VARVE_TRY(context_.lookups.start(std::max(options.download_threads, 2u)));
     VARVE_TRY(context_.upkeep.start(deletion_threads + 2));
     VARVE_TRY(context_.executor.start(options.upload_threads + 2));
+    VARVE_TRY(life_.start(1));
     schedule_round(Millis(0));
+    schedule_life(Millis(0));
     schedule_retention();
     return {};
   }
@@ -80,6 +83,7 @@ class TierManager final : public Tiering {
     }
     context_.stop.request_stop();
     for (const auto& partition : partitions()) partition->detach();
+    life_.stop();
     context_.executor.stop();
     context_.upkeep.stop();
     context_.lookups.stop();
@@ -98,6 +102,13 @@ class TierManager final : public Tiering {
   bool was_tiered(Log& log) const override {
     const auto link = read_link(log);
     return link.has_value() && link->has_value();
+  }
+
+  Offset archived_below(const Log& log, Offset leader_start) const override {
+    const auto link = read_link(log).value_or(std::nullopt);
+    if (!has_restores_ || !link || !link->history || link->history == ArchiveLink::lost) return {};
+    if (!is_link_confirmed(log, context_.restore_token())) return {};
+    return std::max(link->verified, leader_start);
   }
 
   Result<ArchiveEvidence> check_copy(const std::string& folder, const Log& log,
@@ -184,7 +195,7 @@ class TierManager final : public Tiering {
                    "a cluster cannot be rebuilt with --tier-restore (TierOptions::restore); "
                    "rebuild a single node, and import its directory");
     }
-    return bucket_.check_access();
+    return bucket_.check_access(is_member_);
   }
 
   std::vector<std::shared_ptr<TieredPartition>> partitions() const {
@@ -203,6 +214,20 @@ class TierManager final : public Tiering {
         context_.executor.post([this] {
           round_.finish([this] { return in_cluster() ? run_cluster_round() : run_round(); });
         });
+    });
+  }
+
+  void schedule_life(Millis delay) {
+    life_.at(Clock::now() + delay, [this] {
+      life_.post([this] {
+        if (context_.stop.stop_requested()) return;
+        const Millis period = SignOfLife::period_for(context_.broker.options.tier.interval);
+        if (!context_.owns_store) return schedule_life(period / 10);
+        // The tasks report other failures.
+        (void)detail::guarded(
+            [this] { context_.refusals.note(life_refusal_, bucket_.show_life()); });
+        schedule_life(period);
+      });
     });
   }
 
@@ -358,7 +383,10 @@ class TierManager final : public Tiering {
   Table* const table_ = nullptr;  // of a single node
   const std::function<bool()> is_controller_;
   const std::function<void(std::string, Done<Status>)> mark_tiered_;
-  bool has_restores_ = false;  // the metadata is newer than the last one
+  const bool is_member_ = false;
+  std::atomic<bool> has_restores_{false};  // the metadata is newer than the last one
+  Executor life_;                          // apart from all work that can hang
+  StoreRefusals::Entry life_refusal_;
   Bucket bucket_{context_};
   TierTask round_{context_, "broker"};
   TopicUpkeep upkeep_{context_, bucket_, in_cluster() ? rounds_before_erasure : 0,

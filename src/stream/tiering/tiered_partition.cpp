@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -158,9 +159,40 @@ void TieredPartition::post(Task lookup) {
 
 void TieredPartition::check_retention() {
   const auto partition = partition_.lock();
-  const PartitionView view = partition ? partition->view() : PartitionView();
-  if (view.log && view.archive && !is_detached() && partition->backups() == 0)
+  const PartitionView view = partition ? partition->replica_view() : PartitionView();
+  if (!view.log || !view.archive || is_detached()) return;
+  uploader_.review_limit(view.log->core());
+  if (view.status.ok() && !partition->holds().has_backup())
     overdue_.check(*partition, view, uploader_.total(), known_for(view));
+}
+
+void TieredPartition::list_holds(const PartitionView& view, const std::string& topic, Holds& all) {
+  const Log& log = view.log->core();
+  const auto link = read_link(log).value_or(std::nullopt);
+  std::vector<SegmentInfo> sealed = log.segments();
+  std::erase_if(sealed, [](const SegmentInfo& one) { return !one.sealed; });
+  if (!link) return;
+  const Offset archived = link->verified;
+  const auto age_from = [&](Offset offset) {
+    return age_at(*view.log, as_number(offset), context_.broker.now_ms());
+  };
+  if (const std::int64_t size = segment_bytes(sealed, archived); size > 0)
+    all.push_back({HoldKind::pending_upload, {}, topic, size, age_from(archived)});
+  const auto yield = [self = shared_from_this(), held = view.log, archived](std::int64_t wanted) {
+    return self->free_archived(held->core(), archived, wanted);
+  };
+  if (const std::int64_t size = segment_bytes(sealed, {}, archived); size > 0)
+    all.push_back({HoldKind::archived, {}, topic, size, age_from({}), yield});
+}
+
+std::int64_t TieredPartition::free_archived(Log& log, Offset archived, std::int64_t wanted) {
+  std::uint64_t freed = 0;
+  std::uint64_t kept = 0;
+  for (const SegmentInfo& one : log.segments()) {
+    const bool goes = one.sealed && one.offsets.end <= archived && std::cmp_less(freed, wanted);
+    (goes ? freed : kept) += one.bytes;
+  }
+  return uploader_.limit_local(log, kept) ? static_cast<std::int64_t>(freed) : 0;
 }
 
 // Returns false if the listing is outdated. A reader's does not replace the leader's.
@@ -287,8 +319,24 @@ Result<ArchivedPart> TieredPartition::to_part(
   // The log is read-only, so the members that change it only return an error.
   const auto segment = std::const_pointer_cast<tier::LoadedSegment>(*loaded);
   return ArchivedPart{std::make_shared<PartitionLog>(std::shared_ptr<Log>(segment, &segment->log)),
-                      *std::move(aborted), segment->files->describe(),
-                      [archive, info = segment->info] { archive.evict(info); }};
+                      *std::move(aborted),
+                      segment->files->describe(),
+                      [archive, info = segment->info] { archive.evict(info); },
+                      std::nullopt,
+                      segment->info.key};
+}
+
+Result<ObjectKeys> TieredPartition::keys_from(std::int64_t offset, std::size_t count_max) {
+  VARVE_TRY_ASSIGN(const Listing listing, listing_for(as_offset(offset)));
+  ObjectKeys found{{}, as_offset(offset)};
+  for (const tier::ArchivedSegment& segment : listing.archive.segments()) {
+    if (segment.offsets.end <= as_offset(offset) || segment.offsets.end > listing.trusted_end)
+      continue;
+    if (found.keys.size() == count_max) break;
+    found.keys.push_back(segment.key);
+    found.end = std::max(found.end, segment.offsets.end);
+  }
+  return found;
 }
 
 // If an object cannot be searched, the result is its first offset. The caller's read then reports
@@ -359,7 +407,8 @@ Result<void> TieredPartition::take_turn(bool& more) {
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
   // A backup's pin holds only the log, so the archive must wait for it here.
-  auto expired = partition->backups() > 0 ? Result<void>() : expire(*partition, view, archive);
+  auto expired =
+      partition->holds().has_backup() ? Result<void>() : expire(*partition, view, archive);
   if (outcome && expired) return uploader_.update_times(archive);
   return outcome ? expired : outcome.error();
 }

@@ -33,6 +33,7 @@ class TieredPartition final : public PartitionArchive,
     return uploader_.set_retention(log, local, total);
   }
   Result<void> truncate_prefix(std::int64_t offset) override;
+  void list_holds(const PartitionView& view, const std::string& topic, Holds& all) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
   // Also refuses a search that needs the store while too many are waiting for it.
   std::optional<OffsetResult> find_locally(const PartitionView& view,
@@ -41,6 +42,7 @@ class TieredPartition final : public PartitionArchive,
                                           std::int64_t begin, bool may_wait) override;
   void post(Task lookup) override;
   Result<ArchivedPart> open(std::int64_t offset) override;
+  Result<ObjectKeys> keys_from(std::int64_t offset, std::size_t count_max) override;
   Result<std::int64_t> find(Timestamp time, Log& local) override;
   Result<std::optional<Timestamp>> max_timestamp() override;
   Result<std::int64_t> end_offset(const Log& local) override;
@@ -70,6 +72,7 @@ class TieredPartition final : public PartitionArchive,
   };
 
   Result<void> load_start(const Log& log, const ArchiveLink& link);
+  std::int64_t free_archived(Log& log, Offset archived, std::int64_t wanted);
   bool uses_heads(const Partition& partition) const;
 
   std::optional<Listing> listed() const;

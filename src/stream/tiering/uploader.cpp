@@ -36,11 +36,35 @@ Result<void> Uploader::set_retention(Log& log, const Retention& local, const Ret
   const std::lock_guard lock(mutex_);
   local_ = local;
   total_ = total;
-  return log.set_retention(has_released_ ? local : Retention());
+  return log.set_retention(has_released_ ? local_retention() : Retention());
+}
+
+Retention Uploader::local_retention() const {
+  Retention local = local_;
+  if (local_bytes_max_ != 0 && (local.bytes == 0 || local.bytes > local_bytes_max_))
+    local.bytes = local_bytes_max_;
+  return local;
+}
+
+// Retention does the deleting, because it respects all pins.
+bool Uploader::limit_local(Log& log, std::uint64_t bytes_max) {
+  const std::lock_guard lock(mutex_);
+  if (!has_released_) return false;
+  local_bytes_max_ = std::max<std::uint64_t>(bytes_max, 1);
+  limited_at_ = Clock::now();
+  return log.set_retention(local_retention()).has_value();
+}
+
+void Uploader::review_limit(Log& log) {
+  const std::lock_guard lock(mutex_);
+  if (local_bytes_max_ == 0 || Clock::now() < limited_at_ + std::chrono::seconds(5)) return;
+  local_bytes_max_ = 0;
+  (void)log.set_retention(local_);  // it fails only if the log is closed or has failed
 }
 
 Result<void> Uploader::release(Log& log, const ArchiveLink& link) {
   VARVE_TRY(store_link(log, link));
+  VARVE_TRY(confirm_link(log, link, context_.restore_token()));
   const std::lock_guard lock(mutex_);
   if (!has_released_) VARVE_TRY(log.set_retention(local_));
   has_released_ = true;

@@ -58,6 +58,12 @@ class Uploader {
   // Lets local retention delete the records that `link` covers.
   Result<void> release(Log& log, const ArchiveLink& link);
 
+  // While space is short, lets local retention keep only about `bytes_max`. Returns false if it may
+  // delete nothing yet.
+  bool limit_local(Log& log, std::uint64_t bytes_max);
+  // Ends that limit once it has not been renewed for some seconds.
+  void review_limit(Log& log);
+
   // The newest history in that folder of the store.
   Result<tier::Archive> list(const std::string& folder) const;
 
@@ -85,6 +91,8 @@ class Uploader {
   Result<void> update_times(const tier::Archive& archive);
 
  private:
+  Retention local_retention() const;  // requires the lock
+
   TierContext& context_;
   const std::string folder_;
   const std::weak_ptr<tier::Cache> cache_;
@@ -97,6 +105,8 @@ class Uploader {
   Retention local_;
   Retention total_;
   bool has_released_ = false;
+  std::uint64_t local_bytes_max_ = 0;  // from limit_local(); 0: none
+  Clock::time_point limited_at_{};
 };
 
 }  // namespace varve::inline v0::stream

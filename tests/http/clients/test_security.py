@@ -72,6 +72,16 @@ class Access(GatewayTest):
         replies = self.talk(ALICE, WRITE, {"action": "read", "topic": "t"})
         self.assertEqual([one["error"]["code"] for one in replies[1:]], ["access_denied"] * 2)
 
+    def test_holds_name_only_the_topics_that_a_user_may_describe(self):
+        def topics():
+            disk = self.call("GET", "/v1/disk", None, basic("alice"))
+            return [one["topic"] for one in disk["holds"]]
+
+        self.grant(ACLOperation.DESCRIBE, "kafka-cluster", ResourceType.CLUSTER)
+        self.assertEqual(set(topics()), {None})
+        self.grant(ACLOperation.DESCRIBE, "t")
+        self.assertIn("t", topics())
+
     def test_acls_apply_at_once(self):
         self.headers = basic("alice")
         self.grant(ACLOperation.WRITE, "*")

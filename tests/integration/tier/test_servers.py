@@ -111,7 +111,7 @@ class AnyService(WithService):
     def test_commands(self):
         run(sys.executable, TESTS / "tier/test_commands.py", VARVE_TEST_STORE=self.url)
 
-    def test_wrong_key_or_bucket_stops_the_start(self):
+    def test_wrong_key_or_bucket_stops_the_first_start(self):
         with self.assertRaisesRegex(RuntimeError, "the bucket does not exist"):
             self.broker(self.service.url + "-typo").start()
         os.environ.update(self.service.wrong_key)

@@ -1,5 +1,5 @@
 // Deletion, compaction and tiering in a replicated partition, and replicas that join afterwards.
-#include "stream/backup/partition_hold.hpp"
+#include "stream/backup/partition_copy.hpp"
 #include "stream/replicated/replicas.hpp"
 #include "support/temp_dir.hpp"
 

@@ -1,10 +1,11 @@
-// Lets a module ask about a log's files without knowing the format.
+// Lets a module ask about and shorten a log's files without knowing the format.
 #pragma once
 
 #include <string_view>
 
 #include "varve/export.hpp"
 #include "varve/storage.hpp"
+#include "varve/types.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -12,5 +13,9 @@ VARVE_EXPORT bool is_log_file(std::string_view name);
 
 // Whether opening the closed log may have to replay a journal. Blocks.
 VARVE_EXPORT bool may_need_journal(StorageBackend& storage);
+
+// Deletes the sealed segments of a closed log or replica that end at or before `offset`, except for
+// its last segment. It needs space only for a manifest, and may be repeated. Blocks.
+VARVE_EXPORT Result<void> drop_segments_below(StorageBackend& storage, Offset offset);
 
 }  // namespace varve::inline v0::detail

@@ -1,4 +1,4 @@
-#include "stream/backup/partition_hold.hpp"
+#include "stream/backup/partition_copy.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -31,36 +31,6 @@ Result<void> trim_to_cut(const Context& context, const BackupPartition& wanted, 
 
 }  // namespace
 
-PartitionHold::PartitionHold(const std::shared_ptr<Partition>& partition) : partition_(partition) {
-  ++partition->backups();
-}
-
-PartitionHold::~PartitionHold() {
-  if (const auto partition = partition_.lock()) --partition->backups();
-}
-
-Result<void> PartitionHold::pin(const PartitionView& view, BackupPartition& held) {
-  VARVE_TRY(view.status.result());
-  // The view has passed the partition's strand, so no deletion can begin any more.
-  if (const auto partition = partition_.lock()) deleting_below_ = partition->deleting_below();
-  held.start = view.local_start;
-  held.end = view.high_watermark;
-  held.leader_epoch = leader_epoch_ = view.leader_epoch;
-  if (!view.log) return {};
-  auto pin = view.log->core().pin(as_offset(held.start));
-  // Retention was faster, or the log is being reopened. The sender retries.
-  if (!pin) return Error(Errc::leader_not_available, pin.error().message());
-  pin_ = *std::move(pin);
-  return {};
-}
-
-bool PartitionHold::is_unbroken() const {
-  const auto partition = partition_.lock();
-  if (!partition) return false;
-  const PartitionView view = partition->view();
-  return view.status.ok() && view.leader_epoch == leader_epoch_;
-}
-
 Result<void> write_partition(const Context& context, const PartitionView& view,
                              const BackupPartition& wanted, std::int64_t deleting_below,
                              const std::shared_ptr<StorageBackend>& to) {
@@ -76,10 +46,10 @@ Result<void> write_partition(const Context& context, const PartitionView& view,
 Result<void> write_archived(const Context& context, const PartitionView& view,
                             const BackupPartition& wanted, const Log& segment,
                             const std::shared_ptr<StorageBackend>& to) {
-  VARVE_TRY(check_has_cut(view, wanted));
+  if (wanted.hold != 0) VARVE_TRY(check_has_cut(view, wanted));
   VARVE_TRY_ASSIGN(const SnapshotReport taken,
                    segment.snapshot(*to, {.share = false, .time_percent = 100}));
-  if (taken.offsets.end <= as_offset(wanted.end)) return {};
+  if (wanted.hold == 0 || taken.offsets.end <= as_offset(wanted.end)) return {};
   return trim_to_cut(context, wanted, taken.offsets.begin, to);
 }
 
@@ -93,7 +63,6 @@ Options backup_log_options() {
 }
 
 Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins) {
-  constexpr std::string_view archive_pin = "varve.archive";
   const Offset start = log.start_offset();
   const bool is_link_outdated = std::ranges::any_of(
       pins, [&](const NamedPin& pin) { return pin.name == archive_pin && pin.offset < start; });

@@ -1,0 +1,65 @@
+// PartitionHolds: the offsets below which one replica must not delete or rewrite records.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "stream/api/holds.hpp"
+#include "stream/base/executor.hpp"
+#include "stream/partition/partition_log.hpp"
+
+namespace varve::inline v0::stream {
+
+// Keeps a partition's records in place until a backup has copied them.
+struct BackupHold {
+  std::uint64_t token = 0;  // differs for each unbroken hold
+  std::int32_t leader_epoch = -1;
+  OffsetRange offsets{};  // of the log when the hold began
+  // Partition::deleting_below() at that time. A replica may delete those records all the same.
+  std::int64_t deleting_below = 0;
+  bool compacts = false;
+  Clock::time_point since = Clock::now();
+  std::shared_ptr<Pin> pin{};  // against retention; the last owner may wait for the disk
+};
+
+// Any thread. No member blocks or calls anything else, so any lock may be held.
+class PartitionHolds {
+ public:
+  // The restore window: commits that a restore from snapshots may have to undo. `stable_offset` is
+  // the last stable offset just before the marker.
+  void set_window(Millis time);
+  void add_commit(std::int64_t stable_offset);
+  // The lowest offset that must stay for them, or `limit` if that is less.
+  std::int64_t first_in_window(std::int64_t limit) const;
+
+  // Both return the hold that has ended.
+  std::optional<BackupHold> add_backup(std::uint64_t backup, BackupHold hold);
+  std::optional<BackupHold> remove_backup(std::uint64_t backup);
+  std::optional<BackupHold> find_backup(std::uint64_t backup) const;
+  bool has_backup() const;
+  std::int64_t first_for_backups(std::int64_t limit) const;
+
+ private:
+  struct Commit {
+    std::int64_t offset = 0;
+    Clock::time_point until{};
+  };
+
+  mutable std::mutex mutex_;
+  Millis window_{0};
+  std::vector<Commit> commits_;  // at most one for each second
+  std::map<std::uint64_t, BackupHold> backups_;
+};
+
+// The size of the segments that have offsets from `begin` on, and end at or before `end`.
+std::int64_t segment_bytes(const std::vector<SegmentInfo>& segments, Offset begin,
+                           Offset end = offset_max);
+
+// The time since the record at `offset` was appended; nullopt if it cannot be read. Blocks.
+std::optional<Millis> age_at(const PartitionLog& log, std::int64_t offset, std::int64_t now_ms);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,133 @@
+// What tiered topics keep on a disk that fills, and a store that refuses its key.
+#include "site.hpp"
+
+namespace varve::test {
+namespace {
+
+using stream::HoldKind;
+
+// Takes all the space that `disk.bytes_max` leaves to records on that node, from its next start on.
+void leave_no_space(Site& site, std::int32_t id) {
+  constexpr std::uint64_t limit = 32u << 20;
+  cluster::TestCluster::Node& node = site.nodes.node(id);
+  node.broker_options.disk = {limit, stream::WhenFull::refuse, limit / 2};
+  const std::uint64_t used = stream::open_file_volume(node.directory).value()->used_bytes().value();
+  std::filesystem::create_directory(node.directory / "_salvaged.filler");
+  std::ofstream(node.directory / "_salvaged.filler/00000000000000000000.log")
+      << std::string(limit / 2 - std::min(used, limit / 2), 'x');
+}
+
+TEST_CASE("holds: archived segments yield to a full disk, and pending ones do not", "[tier]") {
+  Site site(1);
+  site.create(Site::tiered("-1"));
+  Strings values = site.write("archived", 60);
+  site.await_archived();
+  site.store->before([](std::string_view operation, std::string_view key) -> Result<void> {
+    if (operation == "put" && key.ends_with(".segment")) return Errc::no_space;
+    return {};
+  });
+  values = values + site.write("pending", 60);
+  CHECK(site.held(1, HoldKind::archived) > 30'000);
+  site.stop();
+  leave_no_space(site, 1);
+  site.start();
+  REQUIRE(site.end() == 120);
+  REQUIRE(comes_true([&] { return site.held(1, HoldKind::archived) == 0; }));
+  CHECK(site.local_start(1) > 30);
+  CHECK(site.local_start(1) <= 60);
+  CHECK(site.held(1, HoldKind::pending_upload) > 50'000);
+  CHECK(site.read() == values);
+}
+
+TEST_CASE("holds: in an outage a retired copy yields only what was archived", "[tier]") {
+  Site site(3);
+  site.create(Site::tiered("-1"));
+  const Strings values = site.write("before", 40);
+  site.await_end(3, 40);
+  site.await_archived();
+  site.nodes.stop(3);
+  const std::int64_t archived = site.released(3);
+  site.drop_third_replica();
+  site.stop();
+  const bool is_restored = GENERATE(false, true);
+  if (is_restored) {  // the archive may have lost these records since the copy was made
+    site.back_up("copy");
+    site.restore("copy");
+  }
+  leave_no_space(site, 3);
+  site.store->go_down();
+  site.start();
+  REQUIRE(comes_true([&] { return site.events("tier_replica_unchecked") > 0; }));
+  const auto has_shrunk = [&] { return site.events("replica_shrunk") > 0; };
+  REQUIRE((is_restored ? !comes_true(has_shrunk, 2s) : comes_true(has_shrunk)));
+  CHECK(Site::values_of(site.retired_copy(3)) ==
+        Strings(values.begin() + (is_restored ? 0 : archived), values.end()));
+  CHECK(std::filesystem::exists(site.retired_copy(3) / "00000000000000000000.log") == is_restored);
+  CHECK(site.held(3, HoldKind::retired_copy) > 0);
+  site.store->before({});
+  site.await_collection(3);
+  CHECK(site.events("replica_kept") == 0);
+  CHECK(site.read() == values);
+}
+
+TEST_CASE("holds: a retired copy yields what its leader has archived since", "[tier]") {
+  Site site(3);
+  site.create(Site::tiered("-1"));
+  site.store->go_down();
+  const Strings values = site.write("before", 40);
+  site.await_end(3, 40);
+  site.nodes.stop(3);
+  site.drop_third_replica();
+  site.store->before({});
+  site.alter(Site::tiered());
+  site.await_trimmed();
+  site.stop();
+  leave_no_space(site, 3);
+  site.store->go_down();
+  site.start();
+  REQUIRE(comes_true([&] { return site.events("replica_shrunk") > 0; }));
+  const Strings left = Site::values_of(site.retired_copy(3));
+  CHECK(left.size() <= 24);
+  CHECK(std::ranges::count(left, values.back()) == 1);
+}
+
+TEST_CASE("holds: a quarantined copy is listed", "[tier]") {
+  Site site(3);
+  site.create();
+  site.write("before", 5);
+  site.await_end(3, 5);
+  site.nodes.stop(3);
+  std::ofstream(site.folder(3) / "MANIFEST") << "damaged";
+  site.start();
+  const std::string folder = site.await_kept_copy(3).filename();
+  const auto report = stream::wait_for<stream::DiskReport>(
+      [&](const auto& done) { site.nodes.service(3).direct().describe_disk(done); });
+  const auto hold =
+      std::ranges::find(report.holds, HoldKind::quarantined_copy, &stream::Hold::kind);
+  REQUIRE(hold != report.holds.end());
+  CHECK(hold->owner == folder);
+  CHECK(hold->topic == "t");
+  CHECK(hold->bytes > 5000);
+}
+
+TEST_CASE("outage: nodes start with a key that has expired, and report it", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create();
+  Strings values = site.write("before", 30);
+  site.await_archived();
+  site.stop();
+  site.store->before([](std::string_view, std::string_view) -> Result<void> {
+    return Error(std::make_error_code(std::errc::permission_denied), "InvalidAccessKeyId");
+  });
+  site.start();
+  values = values + site.write("after", 30);
+  CHECK(std::cmp_equal(site.events("tier_unreachable"), site.ids().size()));
+  CHECK(comes_true([&] { return site.findings(1, "store-refuses-key").size() == 1; }));
+  site.store->before({});
+  CHECK(comes_true([&] { return site.findings(1, "store-refuses-key").empty(); }));
+  site.await_archived();
+  CHECK(site.read() == values);
+}
+
+}  // namespace
+}  // namespace varve::test
