@@ -20,6 +20,9 @@ elseif(UNIX)
 else()
   message(FATAL_ERROR "varve does not support ${CMAKE_SYSTEM_NAME}; build it for Linux or macOS")
 endif()
+if(APPLE AND CMAKE_OSX_DEPLOYMENT_TARGET AND CMAKE_OSX_DEPLOYMENT_TARGET VERSION_LESS 13.3)
+  message(FATAL_ERROR "varve needs macOS 13.3 or later; raise CMAKE_OSX_DEPLOYMENT_TARGET from ${CMAKE_OSX_DEPLOYMENT_TARGET}")
+endif()
 set(VARVE_PLATFORM ${varve_platform} CACHE STRING "The system calls that the core uses: linux or posix")
 
 # Everything but the library is for those who work on varve itself; a project that embeds varve with

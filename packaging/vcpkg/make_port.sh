@@ -12,7 +12,18 @@ checkout=$(cd "$(dirname "$0")/../.." && pwd)
 
 mkdir -p "$1"
 cp -RL "$checkout"/packaging/vcpkg/ports/* "$1"
-tar -cf "$1/varve/sources.tar" -C "$checkout" --format=gnu --sort=name --mtime=@0 --numeric-owner \
-  --owner=0 --group=0 --mode=a=rX,u+w \
-  CMakeLists.txt LICENSE cmake include packaging/systemd packaging/varve.json proto src
+
+# Only GNU tar can set the order, times and modes itself, and macOS has bsdtar. So a copy gets them.
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+tar -cf - -C "$checkout" CMakeLists.txt LICENSE cmake include packaging/systemd packaging/varve.json proto src |
+  tar -xf - -C "$copy"
+chmod -R a=rX,u+w "$copy"
+TZ=UTC0 find "$copy" -exec touch -h -t 197001020000 {} +
+case $(tar --version) in
+  *bsdtar*) user=--uid group=--gid ;;
+  *) user=--owner group=--group ;;
+esac
+(cd "$copy" && find . ! -type d | LC_ALL=C sort |
+  COPYFILE_DISABLE=1 tar -cf - --format=ustar --numeric-owner "$user" 0 "$group" 0 -T -) >"$1/varve/sources.tar"
 echo "wrote $1/varve; install it with: vcpkg install varve --overlay-ports=$1"

@@ -31,7 +31,8 @@ class VarveLibraftConan(ConanFile):  # type: ignore[misc]  # Conan has no type i
         cmake_layout(self, src_folder="src")
 
     def source(self) -> None:
-        get(self, **self.conan_data["sources"][self.version], strip_root=True)
+        # The second address has no file name, from which Conan would learn the archive's format.
+        get(self, **self.conan_data["sources"][self.version], filename="raft.tar.gz", strip_root=True)
 
     def generate(self) -> None:
         toolchain = CMakeToolchain(self)
