@@ -8,6 +8,29 @@ add_test(
     "-I${CMAKE_CURRENT_SOURCE_DIR}" #
     -DASIO_HAS_CO_AWAIT -DASIO_HAS_STD_COROUTINE) # as the guide asks of users of clang
 
+# It must also run.
+set(modules compress encrypt grpc http kafka stream)
+list(TRANSFORM modules PREPEND varve_)
+set(has_modules ON)
+foreach(module IN LISTS modules)
+  if(NOT TARGET ${module})
+    set(has_modules OFF)
+  endif()
+endforeach()
+if(has_modules AND (NOT VARVE_TEST_FOLDERS OR "docs" IN_LIST VARVE_TEST_FOLDERS))
+  file(GLOB_RECURSE pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/*.md")
+  list(APPEND pages "${PROJECT_SOURCE_DIR}/README.md")
+  set(samples Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/samples.py")
+  add_custom_command(OUTPUT samples.cpp COMMAND ${samples} write samples.cpp ${pages}
+                     DEPENDS samples.py compile.py ${pages} COMMENT "Collecting the samples of the manual" VERBATIM)
+  add_executable(varve_doc_samples surroundings.cpp samples.cpp)
+  target_include_directories(varve_doc_samples PRIVATE .)
+  target_compile_options(varve_doc_samples PRIVATE -O0 -g0)
+  target_link_libraries(varve_doc_samples PRIVATE ${modules})
+  set_target_properties(varve_doc_samples PROPERTIES UNITY_BUILD OFF)
+  add_test(NAME "docs: their code runs" COMMAND ${samples} run $<TARGET_FILE:varve_doc_samples> ${pages})
+endif()
+
 add_test(
   NAME "docs: their links resolve"
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/links.py" #

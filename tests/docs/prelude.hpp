@@ -9,10 +9,14 @@
 #include <varve/raft/node.hpp>
 #include <varve/varve.hpp>
 
-extern bool running;
-extern varve::Options options;
-extern std::vector<std::string> events;
-extern std::vector<varve::Record> batch;
+struct Running {
+  explicit operator bool() const;
+};
+
+inline Running running;
+inline varve::Options options;
+inline std::vector<std::string> events;
+inline std::vector<varve::Record> batch;
 extern varve::Offset oldest_needed;
 extern varve::Log leader;
 extern varve::Log follower;
