@@ -51,7 +51,8 @@ class Entries(unittest.TestCase):
         events = logged_events()
         self.assertIn("opened", events)
         entries = [(page, name) for page, first, second in rows() if LEVELS & {first, second}
-                   for name in re.findall(r"`(\w+)`", first + second)]
+                   for name in re.findall(r"`(\w+)`", first + second)
+                   if page != "operations/health.md" or name in events]  # checks have severities
         self.assertCountEqual(entries, [("reference/logging.md", one) for one in events])
 
     def test_the_index_has_each_page_once(self):
