@@ -49,8 +49,9 @@ struct Machine {
     return log;
   }
 
-  void cut_power() {
-    for (const auto& one : disks) REQUIRE(one.second->cut_power({.keep = 0}));
+  // With `keep` = 1 all that was written stays, as after a kill.
+  void cut_power(double keep = 0) {
+    for (const auto& one : disks) REQUIRE(one.second->cut_power({.keep = keep}));
     logs.clear();
     journal.reset();
     disks.clear();

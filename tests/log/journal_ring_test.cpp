@@ -63,6 +63,8 @@ TEST_CASE("journal ring: damage is told from a torn end, also in a reused file",
     CHECK(Log::open(machine.path("a")).error() == Errc::corrupt);
     return;
   }
+  machine.start();
+  CHECK(verify(*machine.disk("journal")).value().torn.empty());
   append_numbered(machine.join("b"), "later", 2);
   machine.cut_power();
   CHECK(read_values(machine.open("a").value(), {3 + written_back}) ==
@@ -79,6 +81,19 @@ TEST_CASE("journal ring: a reused file without its first round is reported", "[j
   machine.cut_power();
   fs::remove(machine.path("journal") / "PROOF");
   change_round(machine, "new0", [](std::string& file, std::size_t) { file[0] ^= 1; });
+  CHECK(varve::Journal::open(machine.path("journal")).error() == Errc::corrupt);
+}
+
+TEST_CASE("journal ring: the loss of its active file is reported after a power loss", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  for (int lap = 0; lap < 2; ++lap) {  // only the first counts a renewal
+    append_numbered(log, "stale", 12);
+    REQUIRE(machine.journal->write_back());
+  }
+  append_numbered(log, "new", 2);
+  machine.cut_power();
+  change_round(machine, "new0", [](std::string& file, std::size_t) { file.clear(); });
   CHECK(varve::Journal::open(machine.path("journal")).error() == Errc::corrupt);
 }
 
@@ -138,8 +153,70 @@ TEST_CASE("journal ring: a full disk does not prevent a write-back", "[journal]"
   for (int lap = 0; lap < 3; ++lap) {
     append_numbered(log, "x", 10);
     REQUIRE(machine.journal->write_back());
-    CHECK(machine.journal->metrics().bytes <= 2 * ring_block);
+    CHECK(machine.journal->metrics().bytes <= 3 * ring_block);
   }
+}
+
+TEST_CASE("journal ring: on a full disk a release is durable, or it is refused", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  machine.start();
+  const bool can_write = GENERATE(true, false);
+  machine.disk("journal")->inject({.ops = {can_write ? StorageOp::allocate : StorageOp::write},
+                                   .times = 1000,
+                                   .error = make_error_code(Errc::no_space)});
+  if (!can_write) {
+    CHECK(machine.journal->release(*machine.disk("a")).error() == Errc::no_space);
+    machine.disk("journal")->clear_faults();
+  }
+  REQUIRE(machine.journal->release(*machine.disk("a")));
+  machine.cut_power();
+  fs::remove_all(machine.path("a"));
+  machine.start();
+  CHECK(machine.journal->missing_logs().value().empty());
+}
+
+TEST_CASE("journal ring: it opens on a full disk without its proof", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  fs::remove(machine.path("journal") / "PROOF");
+  machine.disk("journal")->inject(
+      {.ops = {StorageOp::allocate}, .times = 1000, .error = make_error_code(Errc::no_space)});
+  machine.start();
+  CHECK(machine.journal_has_records());
+  machine.disk("journal")->clear_faults();
+  CHECK(journaled(machine.open("a").value()) == Values{"one", "two"});
+  REQUIRE(machine.journal->write_back());
+  CHECK(fs::file_size(machine.path("journal") / "PROOF") == ring_block);
+}
+
+TEST_CASE("journal ring: a write-back that waits for a reader does not delay appends",
+          "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  std::atomic<bool> holds_next_read{false};
+  std::atomic<bool> is_held{false};
+  machine.disk("journal")->on_call([&](StorageOp op, std::string_view) {
+    if (op != StorageOp::read || !holds_next_read.exchange(false)) return;
+    is_held = true;
+    is_held.wait(true);
+  });
+  Log& log = machine.join("b");
+  Options options = read_only();
+  options.journal = machine.journal;
+  Values read;
+  holds_next_read = true;
+  std::jthread reader([&] { read = journaled(Log::open(machine.path("a"), options).value()); });
+  CHECK(comes_true([&] { return is_held.load(); }));
+  std::jthread writer([&] { machine.journal->write_back().value(); });
+  CHECK(comes_true([&] { return machine.journal->metrics().segments_removed == 1; }));
+  CHECK(append_text(log, "meanwhile", {}));
+  is_held = false;
+  is_held.notify_all();
+  reader.join();
+  writer.join();
+  CHECK(read == Values{"one", "two"});
+  machine.disk("journal")->on_call({});
 }
 
 TEST_CASE("journal ring: a release survives the end of the process", "[journal]") {

@@ -94,6 +94,7 @@ struct RestartedReplica : LoneReplica {
   bool work() {
     bool good = log().save(bytes("first vote")).has_value();
     for (int i = 0; i < 5; ++i) good = good && append(6000) && opened->tick();
+    good = good && opened->pin("archive", opened->start_offset()) && opened->unpin("archive");
     good = good && opened->truncate_prefix({3});  // only requested, because it is not released
     if (good) log().release(log().end());
     good = good && opened->tick() && log().append(std::vector{control("overwritten")});
@@ -119,6 +120,7 @@ struct RestartedReplica : LoneReplica {
       const LoneReplica again;
       const Log after_cut = open_log(left, again.options());
       REQUIRE((durable_part(*left, again.log()) == durable_part(*disk, log())));
+      REQUIRE(after_cut.pins().value().size() == opened->pins().value().size());
       REQUIRE(again.log().synced_index() <= again.log().end().index);
     }
   }
@@ -193,6 +195,25 @@ TEST_CASE("replica: a failed sync is not taken for a successful one after a kill
     const std::uint64_t before = replica.syncs();
     finished = replica.work() && replica.syncs() <= before + syncs;
     replica.restart();
+    replica.check_power_cuts();
+  }
+}
+
+TEST_CASE("replica: a segment that was enlarged before a kill keeps its name",
+          "[log][replica][crash]") {
+  const std::string large(40'000, 'x');
+  bool finished = false;
+  for (std::uint64_t calls = 0; !finished; ++calls) {
+    CAPTURE(calls);
+    RestartedReplica replica;
+    const auto store = [&](std::string_view body) {
+      return replica.log().append(std::vector{control(body)}) && replica.log().sync();
+    };
+    REQUIRE(store("first"));
+    replica.disk->inject({.after = calls, .times = 1'000'000});
+    finished = store(large);
+    replica.restart();
+    REQUIRE(store("acknowledged"));
     replica.check_power_cuts();
   }
 }

@@ -433,6 +433,37 @@ TEST_CASE("journal: replay does not bring back a replica's truncated entries", "
   CHECK(entries_of(after.log()) == expected);
 }
 
+TEST_CASE("journal: an idle replica resumes its lease after a kill", "[journal]") {
+  Machine machine;
+  REQUIRE(append_text(machine.join("a", LoneReplica().options()), "one", {}));
+  REQUIRE(machine.journal->write_back());
+  machine.cut_power(1);
+  const bool is_enabled = GENERATE(true, false);
+  machine.settings.enabled = [=] { return is_enabled; };
+  machine.start();
+  const auto changes = [&] {
+    std::uint64_t calls = 0;
+    for (const char* name : {"a", "journal"})
+      for (const StorageOp op : {StorageOp::write, StorageOp::sync, StorageOp::sync_names})
+        calls += machine.disk(name)->calls(op);
+    return calls;
+  };
+  const std::uint64_t before = changes();
+  Log& log =
+      machine.logs.emplace("a", machine.open("a", LoneReplica().options()).value()).first->second;
+  CHECK((changes() == before) == is_enabled);
+  CHECK(has_lease(*machine.disk("a")) == is_enabled);
+
+  REQUIRE(append_text(log, "two", {}));
+  REQUIRE(machine.journal->write_back());
+  const std::uint64_t own_syncs = machine.disk("a")->calls(StorageOp::sync);
+  REQUIRE(append_text(log, "three", {}));
+  CHECK((machine.disk("a")->calls(StorageOp::sync) == own_syncs) == is_enabled);
+  machine.cut_power();
+  CHECK(journaled(machine.open("a", LoneReplica().options()).value()) ==
+        Values{"one", "two", "three"});
+}
+
 TEST_CASE("journal: replay does not hide that a replica's segment was truncated", "[journal]") {
   Machine machine;
   Log& log = machine.join("a", LoneReplica().options());

@@ -35,7 +35,13 @@ Result<void> Appender::enlarge(std::uint64_t body_bytes) {
   auto view = std::make_shared<ActiveView>();
   auto draft = core_->segments.draft();
   asked_ = {};
-  VARVE_TRY_ASSIGN(active_, allocator_.enlarge(*active_, body_bytes));
+  VARVE_TRY_ASSIGN(auto larger, allocator_.enlarge(*active_, body_bytes));
+  // Before its open frame can prove the segment idle, because recovery then syncs no names.
+  if (const auto named = keep_failure([&] { return core_->storage->sync_names(); }); !named) {
+    core_->fail(named.error());
+    return core_->failure.answer();
+  }
+  active_ = std::move(larger);
   open_frame();
   // Readers in other processes open the file again when the manifest changes.
   flusher_.files().note_new_file(nullptr);

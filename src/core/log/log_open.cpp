@@ -115,6 +115,19 @@ void await_creation(Options& options, const Locate& locate) {
   }
 }
 
+// `journal` may be null. It drops the leases that the recovered log no longer has.
+Result<Recovered> replay_and_recover(StorageBackend& storage, StorageLock& lock,
+                                     const Options& options, JournalStore* journal) {
+  VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(storage, journal));
+  const bool may_resume = journal != nullptr && journal->may_resume(lease, storage);
+  VARVE_TRY_ASSIGN(Recovered recovered,
+                   recover_for_writing(storage, options, may_resume ? lease : 0));
+  lock.mark_recovered();
+  if (journal != nullptr && recovered.manifest.journal.lease == 0)
+    release_leases_of(*journal, storage, lease, MovedLease::release);
+  return recovered;
+}
+
 }  // namespace
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
@@ -182,11 +195,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !storage->stat(manifest_name))
     VARVE_TRY(create_readers_file(*storage));
-  VARVE_TRY_ASSIGN(const std::uint64_t lease,
-                   replay_journal(*storage, journal ? &journal->store() : nullptr));
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
-  lock->mark_recovered();
-  if (journal) release_leases_of(journal->store(), *storage, lease, MovedLease::release);
+  VARVE_TRY_ASSIGN(Recovered recovered, replay_and_recover(*storage, *lock, options,
+                                                           journal ? &journal->store() : nullptr));
   report = std::move(recovered.report);
   VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));

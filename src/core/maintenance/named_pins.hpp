@@ -27,7 +27,9 @@ Error pin_out_of_range(Offset offset, OffsetRange log, bool replicated);
 class NamedPins {
  public:
   explicit NamedPins(LogStructure& structure)
-      : structure_(structure), core_(*structure.core), file_(*core_.storage, core_.log) {}
+      : structure_(structure),
+        core_(*structure.core),
+        file_(*core_.storage, core_.log, /*is_replica=*/core_.options.replicator != nullptr) {}
 
   // Loads the pins. Must be called before the first append and before retention runs.
   Result<void> recover();

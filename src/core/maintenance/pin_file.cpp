@@ -12,6 +12,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/byte_source.hpp"
@@ -190,10 +191,16 @@ Result<void> write_reader_slots(StorageFile& file, Bytes copy) {
 Result<PinList> PinFile::recover() {
   VARVE_TRY_ASSIGN(const auto file, open_pin_file(*storage_, OpenMode::write));
   if (!file) return PinList();
-  // Retention acts on the result, so it must not be a state that a power loss can undo.
-  VARVE_TRY(file->sync());
-  VARVE_TRY(storage_->sync_names());
   VARVE_TRY_ASSIGN(const std::size_t size, pin_file_size(*file));
+  std::vector<std::byte> cached(size);
+  VARVE_TRY(file->read_at({0}, cached));
+  const bool is_marked = is_replica_ && has_sync_mark(*storage_, SyncMarks::pins_at,
+                                                      SyncMarks(*storage_).of_pins(cached));
+  // Retention acts on the result, so it must not be a state that a power loss can undo.
+  if (!is_marked) {
+    VARVE_TRY(file->sync());
+    VARVE_TRY(storage_->sync_names());
+  }
   MediumSource disk(*file, std::string(pins_name), size);
   VARVE_TRY_ASSIGN(const Bytes content, disk.at({0}, size));
   VARVE_TRY_ASSIGN(PinCopies found, decode_pin_file(content.first(size), log_));
@@ -201,22 +208,39 @@ Result<PinList> PinFile::recover() {
   valid_slot_ = found.slot;
   slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;
   // After a failed sync, readers and snapshots would find a change that the disk does not have.
-  std::vector<std::byte> cached(size);
-  VARVE_TRY(file->read_at({0}, cached));
   if (!found.both_current || !std::ranges::equal(cached, content.first(size))) {
     auto repaired = store(found.latest.pins);
     if (!repaired && !is_transient(repaired.error())) return repaired.error();
+  } else if (!is_marked) {
+    mark_synced();
   }
   return std::move(found.latest.pins);
 }
 
 Result<void> PinFile::store(const PinList& pins) {
   const std::vector<std::byte> copy = encode_pins(pins, log_, ++generation_);
+  std::unique_ptr<StorageFile> file;
   if (copy.size() <= slot_bytes_) {
-    VARVE_TRY_ASSIGN(const auto file, open_pin_file(*storage_, OpenMode::write));
-    if (file) return overwrite(*file, copy);
+    VARVE_TRY_ASSIGN(file, open_pin_file(*storage_, OpenMode::write));
   }
-  return replace(copy);
+  VARVE_TRY(file ? overwrite(*file, copy) : replace(copy));
+  mark_synced();
+  return {};
+}
+
+// A failure only costs the next opening its syncs.
+void PinFile::mark_synced() noexcept {
+  if (!is_replica_) return;
+  (void)keep_failure([&]() -> Result<void> {
+    VARVE_TRY_ASSIGN(const auto pins, storage_->open(pins_name, OpenMode::read));
+    VARVE_TRY_ASSIGN(const std::size_t size, pin_file_size(*pins));
+    std::vector<std::byte> content(size);
+    VARVE_TRY(pins->read_at({0}, content));
+    std::array<std::byte, 8> mark{};
+    store_le(mark.data(), SyncMarks(*storage_).of_pins(content));
+    VARVE_TRY_ASSIGN(const auto replica, storage_->open(replica_name, OpenMode::write));
+    return replica->write_at({SyncMarks::pins_at}, mark);
+  });
 }
 
 Result<void> PinFile::overwrite(StorageFile& file, Bytes copy) {

@@ -24,7 +24,9 @@ using PinList = std::vector<NamedPin>;  // sorted by name
 // The writer's handle to the file. The caller holds the log's lock. Not thread-safe.
 class PinFile {
  public:
-  PinFile(StorageBackend& storage, LogId log) : storage_(&storage), log_(log) {}
+  // For a replica it keeps a sync mark; see sync_marks.hpp.
+  PinFile(StorageBackend& storage, LogId log, bool is_replica = false)
+      : storage_(&storage), log_(log), is_replica_(is_replica) {}
 
   // Returns the stored pins after making them durable, and repairs a damaged or outdated copy.
   // Errors: Errc::corrupt, Errc::unsupported_format, or the storage's.
@@ -37,9 +39,11 @@ class PinFile {
  private:
   Result<void> overwrite(StorageFile& file, Bytes copy);
   Result<void> replace(Bytes copy);
+  void mark_synced() noexcept;
 
   StorageBackend* storage_;
   LogId log_;
+  bool is_replica_;
   std::uint64_t generation_ = 0;
   std::uint64_t slot_bytes_ = 0;  // 0: there is no usable file
   std::size_t valid_slot_ = 0;    // holds the latest durable copy, and is overwritten last

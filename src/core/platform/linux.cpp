@@ -143,6 +143,10 @@ int populate(std::byte* begin, std::size_t size, bool writable) noexcept {
   return ::madvise(begin, size, writable ? populate_write : populate_read);
 }
 
+void prefer_large_pages(std::byte* begin, std::size_t size) noexcept {
+  (void)::madvise(begin, size, MADV_HUGEPAGE);
+}
+
 bool may_be_resident(std::byte* page) noexcept {
   unsigned char state = 1;
   (void)::mincore(page, 1, &state);

@@ -86,6 +86,9 @@ int populate(std::byte* begin, std::size_t size, bool writable) noexcept;
 // Returns false only if the page is known not to be in memory.
 bool may_be_resident(std::byte* page) noexcept;
 
+// A hint for private anonymous memory that was not touched yet.
+void prefer_large_pages(std::byte* begin, std::size_t size) noexcept;
+
 // Frees private anonymous pages, which then read as zeros.
 int zero_pages(std::byte* begin, std::size_t size) noexcept;
 

@@ -181,6 +181,8 @@ int populate(std::byte* /*begin*/, std::size_t /*size*/, bool /*writable*/) noex
   return fail_with(EINVAL);
 }
 
+void prefer_large_pages(std::byte* /*begin*/, std::size_t /*size*/) noexcept {}
+
 bool may_be_resident(std::byte* /*page*/) noexcept { return true; }
 
 // Outside Linux, MADV_DONTNEED keeps the contents.

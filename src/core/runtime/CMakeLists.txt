@@ -14,6 +14,7 @@ target_sources(
   event_count.cpp
   event_table.cpp
   handler_queue.cpp
+  large_pages.cpp
   open_segments.cpp
   process.cpp
   result.cpp

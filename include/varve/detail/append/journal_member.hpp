@@ -17,7 +17,8 @@ namespace varve::inline v0::detail {
 // Thread-safe. The lease changes only under the log's GroupCommit::Lead.
 class JournalMember final : SharedFlush::Member {
  public:
-  // Keeps the journal alive until close(). All references outlive it.
+  // Keeps the journal alive until close(). All references outlive it. It resumes the manifest's
+  // lease, if recovery has left one.
   JournalMember(std::shared_ptr<SharedFlush> journal, LogCore& core, ManifestKeeper& manifest,
                 FlushSource& source, std::mutex& mutex, FileFlusher& files)
       : journal_(std::move(journal)),
@@ -25,8 +26,10 @@ class JournalMember final : SharedFlush::Member {
         manifest_(manifest),
         source_(source),
         mutex_(mutex),
-        files_(files) {
+        files_(files),
+        lease_(listed_lease()) {
     journal_->attach(*this);
+    store().resume(lease_);
   }
   JournalMember(const JournalMember&) = delete;
   JournalMember& operator=(const JournalMember&) = delete;
@@ -81,8 +84,7 @@ class JournalMember final : SharedFlush::Member {
 
   // For the leader, after a change that may have removed the lease from the manifest.
   void release_if_unlisted() noexcept {
-    const auto listed = manifest_.look([](const ManifestFacts& now) { return now.journal.lease; });
-    if (lease_ != 0 && listed != lease_) store().release(lease_.exchange(0));
+    if (lease_ != 0 && listed_lease() != lease_) store().release(lease_.exchange(0));
   }
 
   // After the last change of the manifest.
@@ -101,6 +103,9 @@ class JournalMember final : SharedFlush::Member {
   using Steady = std::chrono::steady_clock;
 
   JournalStore& store() const noexcept { return journal_->store(); }
+  std::uint64_t listed_lease() const noexcept {
+    return manifest_.look([](const ManifestFacts& now) { return now.journal.lease; });
+  }
   bool is_usable() const noexcept { return lease_ != 0 && files_.is_settled() && !core_.closed; }
 
   static std::uint64_t end_of(const SegmentWriter& active) noexcept {
@@ -226,7 +231,7 @@ class JournalMember final : SharedFlush::Member {
   FlushSource& source_;
   std::mutex& mutex_;
   FileFlusher& files_;
-  std::atomic<std::uint64_t> lease_{0};
+  std::atomic<std::uint64_t> lease_;
   std::atomic<std::int64_t> untold_ns_{-1};
 
   // Under the append mutex.
@@ -235,7 +240,7 @@ class JournalMember final : SharedFlush::Member {
 
   // For the leader.
   int file_syncs_ = 0;
-  Steady::time_point used_at_{};
+  Steady::time_point used_at_ = Steady::now();
 };
 
 }  // namespace varve::inline v0::detail

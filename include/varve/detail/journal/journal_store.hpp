@@ -86,7 +86,19 @@ class JournalStore {
   void erase_next() noexcept { must_erase_ = true; }
 
   // Its log was closed and still needs it.
-  void abandon(std::uint64_t id) noexcept { leases_.abandon(id); }
+  void abandon(std::uint64_t id) noexcept { leases_.set_in_use(id, false); }
+
+  // Whether a log that was not closed may go on with this lease, which is so if it could take a new
+  // one and has not been moved or copied.
+  bool may_resume(std::uint64_t id, const StorageBackend& member) const {
+    const auto lease = leases_.find(id, 0);
+    if (!lease || lease->in_use || lease->path != path_between(*storage_, member)) return false;
+    if (!is_working() || !is_enabled()) return false;
+    const std::shared_lock format_stays(moving_);
+    return writer_.has_ring();
+  }
+  // The caller must then release or abandon it.
+  void resume(std::uint64_t id) noexcept { leases_.set_in_use(id, true); }
 
   const SharedLeases& leases() const noexcept { return leases_; }
 
@@ -158,6 +170,7 @@ class JournalStore {
       VARVE_TRY_ASSIGN(cut->offset, writer_.switch_files());
       return {};
     }));
+    VARVE_TRY(noted(writer_.sync_proof()));
     const std::int64_t now = now_ms(options_.environment.get(), Precision::exact);
     cut->renews = now < renewed_ms_ || now - renewed_ms_ >= options_.write_back_age.count();
     if (cut->renews) renewed_ms_ = now;
@@ -175,10 +188,8 @@ class JournalStore {
     // Rounds of the logs get their turn between these steps.
     for (std::span<const std::uint64_t> rest(ids); !rest.empty();)
       VARVE_TRY(write([&] { return writer_.carry_over(rest, cut.offset); }));
-    VARVE_TRY(write([&] {
-      const std::lock_guard no_reader(moving_);
-      return writer_.trim();
-    }));
+    VARVE_TRY(write([&] { return writer_.trim(/*is_idle=*/cut.erases); }));
+    wait_for_readers();
     grown_bytes_ -= std::exchange(grown_before_cut_, 0);
     auto erased = erase_free_file(cut);
     measure_space();
@@ -200,8 +211,7 @@ class JournalStore {
     Result<void> result;
     if (!guarded([&] { result = step(); }))
       result = Error(std::make_error_code(std::errc::not_enough_memory));
-    if (!result) note_error(result.error());
-    return result;
+    return noted(std::move(result));
   }
 
   Result<void> convert() {
@@ -228,9 +238,16 @@ class JournalStore {
 
   // Without writing_, because freeing many blocks takes long.
   Result<void> erase_free_file(const Cut& cut) {
-    auto erased = writer_.erase_free_file(cut.erases);
-    if (!erased) note_error(erased.error());
-    return erased;
+    return noted(writer_.erase_free_file(cut.erases));
+  }
+
+  // Those that began before a trim may still read the free file. Without writing_, because a reader
+  // may wait for the disk of its log.
+  void wait_for_readers() { const std::lock_guard no_reader(moving_); }
+
+  Result<void> noted(Result<void> result) noexcept {
+    if (!result) note_error(result.error());
+    return result;
   }
 
   void note_error(const Error& error) noexcept {
@@ -256,7 +273,7 @@ class JournalStore {
   const JournalOptions options_;
   SharedLeases leases_;
   std::mutex writing_;                // for writer_
-  mutable std::shared_mutex moving_;  // exclusive while records lose their places; after writing_
+  mutable std::shared_mutex moving_;  // shared by readers of records; after writing_
   JournalWriter writer_;
   std::atomic<bool> changed_{false};  // since the last write-back began
   std::atomic<bool> must_erase_{false};

@@ -67,7 +67,7 @@ class JournalWriter {
     return metrics_;
   }
 
-  // Any thread, but not beside convert(), trim() or close().
+  // Any thread, but not beside convert(), erase_free_file() of their file, or close().
   Result<void> read(std::span<const RecordPlace> places, const FramesVisitor& visit) const {
     return ring_ ? ring_->files().read(places, visit) : directory_->read_log(places, visit);
   }
@@ -78,17 +78,16 @@ class JournalWriter {
   // The lease has left the table.
   Result<void> release(std::uint64_t id) {
     constexpr std::size_t rewritten_bytes_max = 16u << 10;
-    if (!ring_) {
-      released_in_log_.push_back(id);
-      return {};
-    }
+    released_.push_back(id);
+    if (!ring_) return {};
     ring_->round().add({JournalKind::release, id});
     return ring_->round().body_bytes() < rewritten_bytes_max ? ring_->write_unsynced() : sync();
   }
 
   Result<void> sync() {
-    if (!ring_) return released_in_log_.empty() ? Result<void>() : release_in_log(false);
-    if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::ordinary));
+    if (released_.empty()) return {};
+    if (!ring_) return release_in_log(false);
+    VARVE_TRY(commit(Commit::release));
     return {};
   }
 
@@ -113,7 +112,7 @@ class JournalWriter {
         found->second.is_stored = true;
       }
     });
-    released_in_log_.clear();
+    released_.clear();
     count([](Metrics&) {});
     (void)directory_->remove_log_files();
     return {};
@@ -159,12 +158,15 @@ class JournalWriter {
 
   bool has_free_file() const noexcept { return ring_->has_free_file(); }
 
-  // Continues in the free file, if there is one. Returns the first offset of the active file.
+  // Continues in the free file, if there is one. Returns the first offset of the active file, which
+  // then has a round for sync_proof().
   Result<std::uint64_t> switch_files() {
-    if (!ring_->has_free_file()) return ring_->lap_offset();
-    if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::carry));
-    ring_->switch_files();
-    count([](Metrics& metrics) { ++metrics.segments_rolled; });
+    if (ring_->has_free_file()) {
+      if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::carry));
+      VARVE_TRY(ring_->switch_files());
+      count([](Metrics& metrics) { ++metrics.segments_rolled; });
+    }
+    if (!ring_->has_lap_round()) VARVE_TRY(commit(Commit::carry));
     return ring_->lap_offset();
   }
 
@@ -182,14 +184,15 @@ class JournalWriter {
   }
 
   // Deletes the rounds of the other file.
-  Result<void> trim() {
+  Result<void> trim(bool is_idle) {
     VARVE_TRY(commit(Commit::trim));
-    ring_->round().free_if_empty();
+    if (is_idle) ring_->round().free_if_empty();
     count([](Metrics& metrics) { ++metrics.segments_removed; });
     return {};
   }
 
-  // For the thread of the write-back. It may run beside the calls of other threads.
+  // These two are for the thread of the write-back, and may run beside the calls of other threads.
+  Result<void> sync_proof() { return ring_->sync_proof(); }
   Result<void> erase_free_file(bool all) {
     return ring_->erase_free_file(all ? RingWriter::Erase::all : RingWriter::Erase::earlier_laps);
   }
@@ -202,7 +205,7 @@ class JournalWriter {
   // By default, enough for the lease records of several thousand logs.
   std::uint64_t reserve_bytes() const noexcept {
     return whole_pages(
-        std::clamp<std::uint64_t>(options_.write_back_bytes / 256, 8u << 10, 1u << 20));
+        std::clamp<std::uint64_t>(options_.write_back_bytes / 256, 16u << 10, 1u << 20));
   }
 
   // Calls change(Metrics&), and updates the gauges from the ring.
@@ -226,8 +229,8 @@ class JournalWriter {
   }
 
   Result<void> release_in_log(bool empties) {
-    VARVE_TRY(note_log(directory_->release_in_log(released_in_log_, empties)));
-    released_in_log_.clear();
+    VARVE_TRY(note_log(directory_->release_in_log(released_, empties)));
+    released_.clear();
     return {};
   }
 
@@ -241,6 +244,12 @@ class JournalWriter {
                          : ring_->commit(kind, [this](const auto& record, const auto& place) {
                              leases_.note_stored(record, place);
                            });
+    if (committed.has_value()) {
+      released_.clear();
+    } else {
+      ring_->round().clear();
+      for (const std::uint64_t id : released_) ring_->round().add({JournalKind::release, id});
+    }
     const auto took = std::chrono::steady_clock::now() - begin;
     count([&](Metrics& metrics) {
       if (!committed.has_value()) {
@@ -303,8 +312,8 @@ class JournalWriter {
   const JournalOptions& options_;
   SharedLeases& leases_;
   std::unique_ptr<JournalDirectory> directory_;
-  std::unique_ptr<RingWriter> ring_;            // null while the journal is a log
-  std::vector<std::uint64_t> released_in_log_;  // and not stored there yet
+  std::unique_ptr<RingWriter> ring_;     // null while the journal is a log
+  std::vector<std::uint64_t> released_;  // not durably yet; a ring has them in its next round
   Failure failure_;
   bool closed_ = false;
   mutable std::mutex metrics_mutex_;

@@ -21,6 +21,7 @@ struct RingContents {
   LeaseTable leases{};  // after damage: whatever is readable
   std::vector<Damage> damage{};
   std::vector<Damage> torn{};
+  std::optional<PlacedRound> torn_round{};
 
   // The rest describes the readable rounds that are not deleted.
   std::array<std::optional<PlacedRound>, 2> first_in{};  // by file
@@ -185,6 +186,7 @@ class RingScanner {
   }
 
   void note_torn(const PlacedRound& round) {
+    found_.torn_round = round;
     found_.torn.push_back({std::string(ring_names[round.file]),
                            {round.position},
                            {round.end()},

@@ -17,15 +17,16 @@ namespace varve::inline v0::detail {
 class RingWriter {
  public:
   // Creates the files. `reserve_bytes` is the space that each keeps for a write-back, so that the ring
-  // can be trimmed on a full disk.
+  // can be trimmed on a full disk. `storage` outlives the result.
   static Result<std::unique_ptr<RingWriter>> create(StorageBackend& storage, std::uint64_t id,
                                                     Offset first, std::uint64_t reserve_bytes) {
     VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::create));
-    std::unique_ptr<RingWriter> ring(new RingWriter(std::move(files), reserve_bytes));
+    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), reserve_bytes));
     ring->next_ = ring->start_ = ring->lap_ = {1, first.value};
     for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->allocate(file, reserve_bytes));
     VARVE_TRY(ring->sync(1));
-    VARVE_TRY(ring->open_proof(storage, OpenMode::create));
+    VARVE_TRY(ring->open_proof(OpenMode::create));
+    VARVE_TRY(ring->sync_proof());
     return ring;
   }
 
@@ -34,19 +35,23 @@ class RingWriter {
                                                     std::uint64_t reserve_bytes,
                                                     RingContents& found) {
     VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::write));
-    std::unique_ptr<RingWriter> ring(new RingWriter(std::move(files), reserve_bytes));
+    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), reserve_bytes));
+    for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->sync(file));
     VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
     if (found.damage.empty() && !found.is_last_proven) {
-      VARVE_TRY_ASSIGN(const bool kept, ring->settle(found.last));
-      if (!kept) {
+      VARVE_TRY_ASSIGN(const bool is_stored, ring->is_on_disk(found.last));
+      if (!is_stored) {
+        VARVE_TRY(ring->erase(found.last));
         VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
       }
     }
     if (!found.damage.empty()) return to_error(found.damage.front());
+    // The disk may have an earlier version of it that is whole.
+    if (found.torn_round) VARVE_TRY(ring->erase(*found.torn_round));
     VARVE_TRY(ring->continue_after(found));
-    const bool has_proof = storage.stat(ring_proof_name).has_value();
-    VARVE_TRY(ring->open_proof(storage, has_proof ? OpenMode::write : OpenMode::create));
+    VARVE_TRY(ring->reopen_proof());
     ring->prove(found.last.header.sequence);
+    VARVE_TRY(ring->sync_proof());
     return ring;
   }
 
@@ -60,22 +65,23 @@ class RingWriter {
   }
   bool has_free_file() const noexcept { return start_.sequence == lap_.sequence; }
 
+  bool has_lap_round() const noexcept { return next_.sequence != lap_.sequence; }
+
   // The first offset in the active file, to which a write-back trims the ring.
   std::uint64_t lap_offset() const noexcept { return lap_.offset; }
 
   // Writes round() without a sync, so that it survives the process. It stays open for more records,
-  // and is written to the same place again. After an error it is empty.
+  // and is written to the same place again.
   Result<void> write_unsynced() {
-    const auto written = write(Commit::ordinary);
-    if (written) return {};
-    round_.clear();
-    return written.error();
+    VARVE_TRY(write(Commit::release));
+    return {};
   }
 
   enum class Commit : std::uint8_t {
     ordinary,
-    carry,  // of a write-back, which may use the reserve
-    trim,   // the same, and it deletes all rounds in the other file
+    release,  // may use half of the reserve, so that logs can be deleted on a full disk
+    carry,    // of a write-back, which may use all of it
+    trim,     // the same, and it deletes all rounds in the other file
   };
 
   // Makes round() durable, and calls visit(JournalRecord, RecordPlace) for its records. Afterwards it
@@ -100,11 +106,19 @@ class RingWriter {
   bool has_unsynced_round() const noexcept { return has_unsynced_round_; }
 
   // Continues at the start of the free file.
-  void switch_files() noexcept {
+  Result<void> switch_files() {
     VARVE_ASSERT(has_free_file() && !has_unsynced_round_);
+    if (!proof_) VARVE_TRY(reopen_proof());
     active_ = 1 - active_;
     space_[active_].end = 0;
     lap_ = next_;
+    return {};
+  }
+
+  // Once PROOF durably names a round of the active file, the loss of that file cannot pass for the
+  // end of the other. It may run beside commits.
+  Result<void> sync_proof() noexcept {
+    return proof_ ? sync_once([&] { return proof_file_->sync(); }) : Result<void>();
   }
 
   // Removes deleted records from the free file: all of them, or only those from before its last use,
@@ -143,25 +157,26 @@ class RingWriter {
     std::uint64_t allocated = 0;
   };
 
-  RingWriter(RingFiles files, std::uint64_t reserve_bytes) noexcept
-      : files_(std::move(files)), reserve_bytes_(reserve_bytes) {}
+  RingWriter(StorageBackend& storage, RingFiles files, std::uint64_t reserve_bytes) noexcept
+      : storage_(storage), files_(std::move(files)), reserve_bytes_(reserve_bytes) {}
 
-  // Makes an unproven round durable, or erases it if a failed sync has left it only in the cache.
-  // Returns whether it is kept.
-  Result<bool> settle(const PlacedRound& round) {
-    StorageFile& file = files_.file(round.file);
-    VARVE_TRY(sync(round.file));
-    const AlignedBlocks memory(static_cast<std::size_t>(round.header.span()));
+  // False if a failed sync has left the round only in the cache.
+  Result<bool> is_on_disk(const PlacedRound& round) const {
+    const StorageFile& file = files_.file(round.file);
+    const auto span = static_cast<std::size_t>(round.header.span());
+    const AlignedBlocks memory(span);
     VARVE_TRY_ASSIGN(const std::size_t size,
-                     file.read_medium({round.position}, {memory.data(), memory.size()}));
+                     file.read_medium({round.position}, {memory.data(), span}));
     const Bytes stored(memory.data(), size);
-    if (size >= round_header_bytes + round.header.body_bytes &&
-        parse_round_header(stored, files_.id(), round.position) == round.header &&
-        is_whole_body(round.header, stored.subspan(round_header_bytes, round.header.body_bytes)))
-      return true;
+    return size >= round_header_bytes + round.header.body_bytes &&
+           parse_round_header(stored, files_.id(), round.position) == round.header &&
+           is_whole_body(round.header, stored.subspan(round_header_bytes, round.header.body_bytes));
+  }
+
+  Result<void> erase(const PlacedRound& round) {
+    StorageFile& file = files_.file(round.file);
     VARVE_TRY(file.write_zeros({round.position}, {round.position + ring_block_bytes}));
-    VARVE_TRY(sync(round.file));
-    return false;
+    return sync(round.file);
   }
 
   Result<void> continue_after(const RingContents& found) {
@@ -178,15 +193,27 @@ class RingWriter {
     return {};
   }
 
-  Result<void> open_proof(StorageBackend& storage, OpenMode mode) {
-    VARVE_TRY_ASSIGN(proof_file_, storage.open(ring_proof_name, mode));
+  Result<void> open_proof(OpenMode mode) {
+    VARVE_TRY_ASSIGN(proof_file_, storage_.open(ring_proof_name, mode));
     VARVE_TRY(proof_file_->allocate(ring_block_bytes));
-    VARVE_TRY_ASSIGN(proof_, proof_file_->map(ring_block_bytes, MapMode::read_write));
-    return proof_->populate({0}, {ring_block_bytes});
+    VARVE_TRY_ASSIGN(auto mapping, proof_file_->map(ring_block_bytes, MapMode::read_write));
+    VARVE_TRY(mapping->populate({0}, {ring_block_bytes}));
+    proof_ = std::move(mapping);
+    return {};
   }
 
-  // No acknowledgement depends on it, so it is not synced.
+  // On a full disk the ring goes on without it, because a write-back may free the space.
+  Result<void> reopen_proof() {
+    const auto status = storage_.stat(ring_proof_name);
+    if (!status && !is_missing(status.error())) return status.error();
+    auto opened = open_proof(status ? OpenMode::write : OpenMode::create);
+    if (opened && !status) return sync_once([&] { return storage_.sync_names(); });
+    return opened || opened.error() != Errc::no_space ? opened : Result<void>();
+  }
+
+  // No acknowledgement waits for its sync.
   void prove(std::uint64_t sequence) noexcept {
+    if (!proof_) return;
     store_release(proof_->data(), sequence);
     store_release(proof_->data() + 8, proof_check(files_.id(), sequence));
   }
@@ -217,14 +244,19 @@ class RingWriter {
     return std::min(position, ahead_bytes_max);
   }
 
+  std::uint64_t reserve_after(Commit kind) const noexcept {
+    if (kind == Commit::ordinary) return reserve_bytes_;
+    return kind == Commit::release ? whole_pages(reserve_bytes_ / 2) : 0;
+  }
+
   Result<PlacedRound> write(Commit kind) {
     Space& space = space_[active_];
     const std::uint64_t start = kind == Commit::trim ? lap_.sequence : start_.sequence;
     PlacedRound round{{next_.sequence, start, next_.offset}, active_, space.end};
     const std::uint64_t end = space.end + round_.span();
-    const bool is_ordinary = kind == Commit::ordinary;
-    const std::uint64_t zeros = is_ordinary ? zeros_after(space.end, round_.span()) : 0;
-    VARVE_TRY(grow_to(end + (is_ordinary ? std::max(zeros, reserve_bytes_) : 0)));
+    const std::uint64_t zeros =
+        kind == Commit::ordinary ? zeros_after(space.end, round_.span()) : 0;
+    VARVE_TRY(grow_to(end + std::max(zeros, reserve_after(kind))));
     const Bytes blocks = round_.seal(round, files_.id(), static_cast<std::size_t>(zeros));
     has_unsynced_round_ = true;
     space.stale_end = std::max(space.stale_end, end);
@@ -233,10 +265,11 @@ class RingWriter {
     return round;
   }
 
+  StorageBackend& storage_;
   const RingFiles files_;
   const std::uint64_t reserve_bytes_;
   std::unique_ptr<StorageFile> proof_file_;
-  std::unique_ptr<StorageMapping> proof_;
+  std::unique_ptr<StorageMapping> proof_;  // may be null
   RoundBuffer round_;
   std::array<Space, 2> space_{};
   std::uint32_t active_ = 0;

@@ -10,28 +10,45 @@
 #include <span>
 #include <utility>
 
+#include "varve/detail/base/large_pages.hpp"
 #include "varve/detail/journal/ring_format.hpp"
 
 namespace varve::inline v0::detail {
 
 // Uninitialized memory that is aligned to a block.
+//
+// The device gets a direct write as a list of its contiguous pieces, and a long list can double the
+// write's duration. More than a few blocks therefore come from large pages.
 class AlignedBlocks {
  public:
   AlignedBlocks() = default;
-  explicit AlignedBlocks(std::size_t size)
-      : data_(static_cast<std::byte*>(::operator new(size, alignment))), size_(size) {}
+  explicit AlignedBlocks(std::size_t least_bytes) : data_(allocate(least_bytes)) {}
 
   std::byte* data() const noexcept { return data_.get(); }
-  std::size_t size() const noexcept { return size_; }
+  std::size_t size() const noexcept { return data_.get_deleter().size; }
 
  private:
   static constexpr std::align_val_t alignment{ring_block_bytes};
-  struct Free {
-    void operator()(std::byte* data) const noexcept { ::operator delete(data, alignment); }
-  };
 
-  std::unique_ptr<std::byte, Free> data_;
-  std::size_t size_ = 0;
+  struct Free {
+    void operator()(std::byte* data) const noexcept {
+      if (is_mapped) return unmap_large_pages(data, size);
+      ::operator delete(data, alignment);
+    }
+    std::size_t size;
+    bool is_mapped;
+  };
+  using Memory = std::unique_ptr<std::byte, Free>;
+
+  static Memory allocate(std::size_t size) {
+    if (size > 8 * ring_block_bytes) {
+      const auto whole = static_cast<std::size_t>(round_up(size, large_memory_page_bytes));
+      if (std::byte* const mapped = map_large_pages(whole)) return {mapped, Free{whole, true}};
+    }
+    return {static_cast<std::byte*>(::operator new(size, alignment)), Free{size, false}};
+  }
+
+  Memory data_{nullptr, Free{0, false}};
 };
 
 // One thread at a time. Its memory is reused.

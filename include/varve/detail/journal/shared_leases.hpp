@@ -53,8 +53,8 @@ class SharedLeases {
     update([&](LeaseTable& table) { table.erase(id); });
   }
 
-  void abandon(std::uint64_t id) noexcept {
-    change(id, [](Lease& lease) { lease.in_use = false; });
+  void set_in_use(std::uint64_t id, bool in_use) noexcept {
+    change(id, [&](Lease& lease) { lease.in_use = in_use; });
   }
 
   // The lease no longer needs its records below `offset`.

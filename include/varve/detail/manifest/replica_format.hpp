@@ -2,7 +2,7 @@
 //
 //        0  u64 high watermark, u64 cuts, u64 XXH3 of both: stored through a mapping, so that other
 //           processes see them at once
-//       32  two u64 sync marks: see sync_marks.hpp
+//       32  three u64 sync marks: see sync_marks.hpp
 //       64  u64 index of the last synced entry, u64 XXH3 of it with cuts as the seed
 //       96  u64 requested start offset, u64 XXH3 of it
 //      128  u64 XXH3 of what follows, u32 size, the replicator's notes

@@ -46,8 +46,10 @@ struct Recovered {
 Result<void> check_place(StorageBackend& storage, const Options& options);
 
 // Opens a log for appending: makes it if it is not there, recovers it if it was not closed. The
-// caller holds the lock.
-Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options);
+// caller holds the lock. The log gives up its journal's lease, unless it is an idle replica and that
+// lease is `resumable_lease`.
+Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
+                                      std::uint64_t resumable_lease);
 
 // The same for reading only: changes nothing, and goes on in the face of damage.
 Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options);
@@ -296,7 +298,7 @@ inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manife
 // A recovered replica goes on in its last segment: segments are named by their first offset, so
 // after one without records the next would get the same name.
 inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered, TailSegment last,
-                                  const Survey& found) {
+                                  const Survey& found, std::uint64_t resumable_lease) {
   Manifest& manifest = recovered.manifest;
   manifest.segments.back().sealed = last.meta.sealed = false;
   manifest.clean = false;
@@ -306,10 +308,13 @@ inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered,
     manifest.truncating = !intact || last.meta.id != found.tail.back().meta.id;
   }
   // The stored manifest still describes an idle replica, unless it has a lease to give up.
-  if (found.was_idle && found.manifest.journal.lease == 0)
+  const JournalMark& mark = found.manifest.journal;
+  if (found.was_idle && (mark.lease == 0 || mark.lease == resumable_lease)) {
     manifest.generation = found.manifest.generation;
-  else
+    manifest.journal = mark;
+  } else {
     VARVE_TRY(store_recovered(storage, manifest, found.tail));
+  }
   recovered.active = std::move(last);
   if (manifest.truncating) return finish_truncation(storage, manifest);
   (void)storage.remove(index_name({manifest.segments.back().base_offset}));  // of another end
@@ -353,7 +358,7 @@ inline Result<void> check_place(StorageBackend& storage, const Options& options)
 
 // Where the log goes on after a crash: in a new segment, or in its last one if that is a replica's.
 inline Result<void> settle_tail(StorageBackend& storage, const Options& options, Survey& found,
-                                Recovered& recovered) {
+                                Recovered& recovered, std::uint64_t resumable_lease) {
   (void)storage.remove(spare_name);  // it holds nothing, and the disk may be full
   std::vector<const TailSegment*> sealed;
   recovered.manifest = settle(found, sealed, now_ms(options.environment.get(), Precision::exact));
@@ -362,7 +367,7 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
   if (!found.was_idle) VARVE_TRY(storage.sync_names());
   const bool goes_on = options.replicator && !sealed.empty() && !sealed.back()->scan.ended;
   if (goes_on) {
-    VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found));
+    VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found, resumable_lease));
     sealed.pop_back();
   } else {
     VARVE_TRY(store_recovered(storage, recovered.manifest, found.tail));
@@ -398,7 +403,8 @@ inline void forget_deleted(Manifest& manifest, const Inventory& inventory) {
   });
 }
 
-inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options) {
+inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
+                                             std::uint64_t resumable_lease) {
   VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
   VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
   if (!manifest) {
@@ -434,9 +440,10 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   recovered.durable_offset = found.end.next_offset;
   if (found.manifest.clean) {
     recovered.manifest = std::move(found.manifest);
+    recovered.manifest.journal = {};
     if (!found.tail.empty()) recovered.active = std::move(found.tail.back());
   } else {
-    VARVE_TRY(settle_tail(storage, options, found, recovered));
+    VARVE_TRY(settle_tail(storage, options, found, recovered, resumable_lease));
   }
   if (!recovered.manifest.dropped.empty()) {
     found.tail.clear();  // closes what is about to be removed
