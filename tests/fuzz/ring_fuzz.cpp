@@ -17,10 +17,11 @@ using namespace detail;
 
 void repair_body(fuzz::Buffer& round) {
   std::uint64_t check = 0;
-  for (std::size_t at = round_header_bytes;
-       const auto record = RingRecord::first_of(Bytes(round).subspan(at)); at += record->span()) {
+  std::size_t at = round_header_bytes;
+  while (const auto record = RingRecord::first_of(Bytes(round).subspan(at))) {
     store_le(round.data() + at, record->computed_check());
     check = record->chained(check);
+    at += record->span();
   }
   store_le(round.data() + 40, check);
 }

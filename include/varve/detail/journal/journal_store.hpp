@@ -145,7 +145,7 @@ class JournalStore {
     if (!changed_.exchange(false)) return std::optional<Cut>();
     std::optional<Cut> cut;
     const bool may_convert = !stopped_ && is_enabled();
-    VARVE_TRY(write([&]() -> Result<void> {
+    const auto prepare = [&]() -> Result<void> {
       if (may_convert && leases_.size() != 0) VARVE_TRY(convert());
       if (!writer_.has_ring()) {
         if (leases_.size() != 0) changed_ = true;  // a later write-back may convert it
@@ -153,7 +153,8 @@ class JournalStore {
       }
       cut = Cut{.resumes = !writer_.has_free_file()};
       return {};
-    }));
+    };
+    VARVE_TRY(write(prepare));
     if (!cut) return cut;
     if (cut->resumes) {
       must_erase_ = true;  // the interrupted one may have had to
@@ -165,11 +166,12 @@ class JournalStore {
         must_erase_ = true;
       }
     }
-    VARVE_TRY(write([&]() -> Result<void> {
+    const auto switch_files = [&]() -> Result<void> {
       if (!cut->resumes) grown_before_cut_ = grown_bytes_;
       VARVE_TRY_ASSIGN(cut->offset, writer_.switch_files());
       return {};
-    }));
+    };
+    VARVE_TRY(write(switch_files));
     VARVE_TRY(noted(writer_.sync_proof()));
     const std::int64_t now = now_ms(options_.environment.get(), Precision::exact);
     cut->renews = now < renewed_ms_ || now - renewed_ms_ >= options_.write_back_age.count();

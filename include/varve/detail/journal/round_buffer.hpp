@@ -78,12 +78,12 @@ class RoundBuffer {
     reserve(size);
     RoundHeader& header = round.header;
     header.body_bytes = static_cast<std::uint32_t>(body_bytes());
-    for (std::size_t at = round_header_bytes;
-         const auto record = RingRecord::first_of({memory_.data() + at, end_ - at});
-         at += record->span()) {
+    std::size_t at = round_header_bytes;
+    while (const auto record = RingRecord::first_of({memory_.data() + at, end_ - at})) {
       store_le(memory_.data() + at, record->computed_check());
       header.body_check = record->chained(header.body_check);
       ++header.count;
+      at += record->span();
     }
     store_round_header(memory_.data(), header, ring_id, round.position);
     std::fill(memory_.data() + end_, memory_.data() + size, std::byte{0});
