@@ -23,14 +23,15 @@ struct PlannedLog {
   std::uint64_t end = 0;
 };
 
-TEST_CASE("write policy: small syncs overwrite zeros, which few of them write", "[append]") {
-  const std::uint64_t bytes = GENERATE(200u, 4200u, 17'000u, 66'000u);
+TEST_CASE("write policy: small syncs overwrite zeros, which are written in small steps", "[append]") {
+  const std::uint64_t bytes = GENERATE(200u, 4200u, 17'000u, 32'000u);
   PlannedLog log;
   log.sync(bytes, 4);
   const WritePlan plan = log.plan(bytes);
   CHECK(plan.way == WriteWay::overwrite);
-  CHECK(plan.ahead_bytes >= 7 * bytes);
-  CHECK(plan.ahead_bytes <= 512u << 10);
+  CHECK(plan.ahead_bytes >= 4 * bytes);
+  CHECK(plan.pages.step_bytes >= 2 * bytes);
+  CHECK(plan.pages.step_bytes <= 64u << 10);
   CHECK(plan.ahead_bytes_min >= bytes);
   CHECK(plan.pages.page_bytes <= std::max(small_page_bytes, bytes / 4));
 }
@@ -53,6 +54,7 @@ TEST_CASE("write policy: it follows the syncs, but not a single small one", "[ap
   log.sync(100, 3);
   CHECK(log.plan(100).way == WriteWay::write_once);
   log.sync(100, 1);
+  CHECK(log.plan(64u << 10).way == WriteWay::write_once);
   CHECK(log.plan(100).way == WriteWay::overwrite);
   CHECK(log.plan(1u << 20).way == WriteWay::write_once);
   CHECK(log.plan(9u << 20).way == WriteWay::stream);

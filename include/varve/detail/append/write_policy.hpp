@@ -39,7 +39,9 @@ struct WritePlan {
 // One thread at a time. Positions count through all segments.
 class WritePolicy {
  public:
-  // From this size on, writing a sync's bytes twice costs more than filling new blocks.
+  // From this size on, writing a sync's bytes twice saves no more than it costs.
+  static constexpr std::uint64_t small_sync_bytes = 32u << 10;
+  // From this size on, a sync unmaps its pages first, and a journal leaves it to the log by default.
   static constexpr std::uint64_t large_sync_bytes = 128u << 10;
 
   // The log's files are synced up to `position`.
@@ -68,7 +70,7 @@ class WritePolicy {
     if (journaled || is_rarely_synced(end)) return write_once(expected, 0);
     if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
       return stream(std::max(4 * overdue, sync_bytes_ / 4));
-    if (expected < large_sync_bytes) return overwrite(expected, overdue);
+    if (expected < small_sync_bytes) return overwrite(expected);
     // Appends go on during the syncs of a SyncPolicy, so their speed is worth some zeros.
     const std::uint64_t usual =
         has_sync_policy_ ? std::max(sync_bytes_ / 2, step_bytes) : sync_bytes_ / 16;
@@ -111,18 +113,18 @@ class WritePolicy {
   }
 
   // A sync that writes zeros is slow. More at once would make fewer syncs slow, but those much slower.
-  WritePlan overwrite(std::uint64_t sync_bytes, std::uint64_t overdue) const noexcept {
+  WritePlan overwrite(std::uint64_t sync_bytes) const noexcept {
     const std::uint64_t page_bytes = page_bytes_for(sync_bytes);
-    const std::uint64_t least =
-        reserve_bytes_ != 0 ? std::min(step_bytes, reserve_bytes_ / 2) : step_bytes;
-    const std::uint64_t ahead =
-        limit_ahead(std::clamp(std::max(16 * sync_bytes_, 4 * overdue), least, 4 * step_bytes));
-    return {.way = WriteWay::overwrite,
-            .pages = {page_bytes, step_bytes, /*mapped=*/sync_bytes_ == 0},
-            .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
-            .written_bytes_min = written_bytes_min(page_bytes),
-            .ahead_bytes_min = std::max(ahead / 2, std::min(ahead, least) * 3 / 4),
-            .ahead_bytes = ahead};
+    const std::uint64_t usual = sync_bytes_ == 0 ? step_bytes : small_sync_bytes;
+    const std::uint64_t least = reserve_bytes_ != 0 ? std::min(usual, reserve_bytes_ / 2) : usual;
+    const std::uint64_t ahead = limit_ahead(std::max(4 * sync_bytes, least));
+    return {
+        .way = WriteWay::overwrite,
+        .pages = {page_bytes, std::max(usual, std::bit_floor(ahead)), /*mapped=*/sync_bytes_ == 0},
+        .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
+        .written_bytes_min = written_bytes_min(page_bytes),
+        .ahead_bytes_min = ahead * 3 / 4,
+        .ahead_bytes = ahead};
   }
 
   // Less than a step ahead is not worth waking the background.

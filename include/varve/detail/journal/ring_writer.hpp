@@ -238,8 +238,8 @@ class RingWriter {
   // A sync of blocks that were never written must also store the file's metadata. A small round
   // therefore writes zeros ahead for the next ones. That would cost large rounds more than it saves.
   std::uint64_t zeros_after(std::uint64_t position, std::uint64_t span) const noexcept {
-    constexpr std::uint64_t small_round_bytes = 64u << 10;
-    constexpr std::uint64_t ahead_bytes_max = 256u << 10;
+    constexpr std::uint64_t small_round_bytes = 32u << 10;
+    constexpr std::uint64_t ahead_bytes_max = 128u << 10;
     if (position + span <= space_[active_].written || span > small_round_bytes) return 0;
     return std::min(position, ahead_bytes_max);
   }
