@@ -30,7 +30,12 @@ void JobPool::Queue::store(std::function<void()> append, std::function<void()> s
   const std::lock_guard lock(pool_.mutex_);
   if (closed_) return;
   jobs_.push_back({std::move(append), Kind::append});
-  jobs_.push_back({std::move(sync), Kind::sync});
+  try {
+    jobs_.push_back({std::move(sync), Kind::sync});
+  } catch (...) {
+    jobs_.pop_back();  // the caller may free what it uses
+    throw;
+  }
   if (!running_) line_up();
 }
 

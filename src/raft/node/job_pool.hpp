@@ -43,8 +43,8 @@ class JobPool {
 
     void run(std::function<void()> work, bool urgent = false);
 
-    // Adds two jobs. The appends of all waiting queues start before any of their syncs. Wakes no
-    // thread: call JobPool::dispatch() after the last of a burst.
+    // Adds both jobs, or none. The appends of all waiting queues start before any of their syncs.
+    // Wakes no thread: call JobPool::dispatch() after the last of a burst.
     void store(std::function<void()> append, std::function<void()> sync);
 
     // Waits for the running job, but not for other queues. No other job runs afterwards.
