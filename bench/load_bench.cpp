@@ -43,10 +43,12 @@ auto on_each(Items& items, Work work) {
   return results;
 }
 
-// Creates the topic with a record in each partition, and returns the end offsets.
+// Creates the topic with a few records in each partition, and returns the end offsets.
 LeaderOffsets prepare(const Topic& topic) {
+  constexpr int first_records = 5;  // after which a partition uses the journal
   const Topic::Leaders leaders = topic.create();
-  const Offsets first = topic.write_all("first");
+  Offsets first;
+  for (int i = 0; i < first_records; ++i) first = topic.write_all("first");
   LeaderOffsets ends;
   for (const auto& [port, partitions] : leaders)
     for (const std::int32_t partition : partitions) ends[port][partition] = first.at(partition) + 1;
@@ -57,6 +59,7 @@ void measure_produce(Sample& sample, const Topic& topic, Producers& producers, s
                      double bytes, double seconds) {
   const auto disk_before = disk_writes(base_directory());
   const double cpu_before = machine_cpu_seconds();
+  const double switches_before = machine_context_switches();
   const Stopwatch watch;
   std::vector<double> latencies;  // not Latencies, whose range ends at about a second
   for (auto& part :
@@ -67,6 +70,7 @@ void measure_produce(Sample& sample, const Topic& topic, Producers& producers, s
   ::sync();  // a broker that leaves the write-back to the kernel pays for it too
   sample.set("stored_bytes_per_s", bytes / watch.seconds());
   sample.set("cpu_s_per_gb", (machine_cpu_seconds() - cpu_before) / bytes * 1e9);
+  sample.set("switches_per_mb", (machine_context_switches() - switches_before) / bytes * 1e6);
   if (const auto disk = disk_writes(base_directory()); disk && disk_before) {
     const double copies_bytes = bytes * topic.replicas();
     sample.set("bytes_per_byte", (disk->bytes - disk_before->bytes) / copies_bytes);

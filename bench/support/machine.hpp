@@ -27,6 +27,15 @@ inline double machine_cpu_seconds() {
   return (user + nice + system + irq + soft_irq) / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
+inline double machine_context_switches() {
+  std::ifstream file("/proc/stat");
+  for (std::string word; file >> word && word != "ctxt";) continue;
+  double count = 0;
+  file >> count;
+  require(file.good(), "cannot read /proc/stat");
+  return count;
+}
+
 struct DiskWrites {
   double requests = 0;
   double bytes = 0;

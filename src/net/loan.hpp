@@ -10,9 +10,10 @@ namespace varve::inline v0::net {
 struct Loan {
   using Job = std::function<void()>;
 
-  // Whether the bytes are surely still those that were lent. It neither reads them nor blocks.
+  // False if their owner may have changed the bytes, or failed. It neither reads them nor blocks.
   std::function<bool()> is_current{};
-  // Finds that out by reading them, which may wait for the disk. Called within `work`.
+  // Whether they are still those that were lent. It reads them, which may wait for the disk, so it
+  // is called within `work`.
   std::function<bool()> verify{};
   // Runs `work` on a thread that may wait for the disk, and then `done` on the Stream's thread,
   // also if `work` has thrown.

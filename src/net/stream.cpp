@@ -23,10 +23,8 @@
 namespace varve::inline v0::net {
 namespace {
 
-constexpr std::size_t parts_per_write = 64;  // Asio's limit for one system call
-constexpr std::size_t lent_write_bytes = std::size_t{512} << 10;  // their pages are checked first
-// Without a network's delay to cover, a larger send buffer only pushes the data out of the CPU's cache.
-constexpr int loopback_send_bytes = 100 << 10;
+constexpr std::size_t parts_per_write = 64;                     // Asio's limit for one system call
+constexpr std::size_t lent_write_bytes = std::size_t{2} << 20;  // their pages are checked first
 constexpr std::size_t tls_write_bytes = std::size_t{64} << 10;
 constexpr std::size_t tls_buffer_kept_bytes = std::size_t{16} << 10;
 constexpr std::chrono::milliseconds linger_max{2000};
@@ -296,15 +294,12 @@ bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner,
   std::erase_if(parts, [](Bytes part) { return part.empty(); });
   if (parts.empty()) return true;
   if (!writing_) write_soon();
-  const Message& queued =
+  Message& queued =
       queue_.emplace_back(Message{std::move(parts), std::move(owner), std::move(loan)});
   for (const Bytes part : queued.parts) queued_bytes_ += part.size();
   if (!queued.loan) return true;
   ++loans_;
-  if (remote_.address().is_loopback()) {
-    asio::error_code ignored;
-    socket_.set_option(asio::socket_base::send_buffer_size(loopback_send_bytes), ignored);
-  }
+  queued.recheck_at = Clock::now() + options_.loan_recheck_after;
   if (loan_deadline_.at == Clock::time_point::max()) arm(loan_deadline_, options_.loan_timeout, {});
   return true;
 }
@@ -345,14 +340,15 @@ std::vector<asio::const_buffer> Stream::gather(std::size_t bytes_max) const {
 void Stream::write_lent(const auto& completed) {
   Message& message = queue_.front();
   std::vector<asio::const_buffer> buffers = gather(lent_write_bytes);
-  if (tls_ || !message.loan->is_current() || !is_resident(buffers)) recall(message);
-  awaits_copy_ = message.recalled;
-  if (awaits_copy_) return;
   // A page that fails reads as zeros. So the last byte is sent alone, after one more check, and the
   // peer never gets a whole message that is wrong.
   const bool reaches_end = next_part_ + buffers.size() == message.parts.size() &&
                            buffers.back().size() == message.parts.back().size();
   const bool is_last_byte = reaches_end && asio::buffer_size(buffers) == 1;
+  if (is_last_byte && Clock::now() >= message.recheck_at) recall(message);
+  if (tls_ || !message.loan->is_current() || !is_resident(buffers)) recall(message);
+  awaits_copy_ = message.recalled;
+  if (awaits_copy_) return;
   if (reaches_end && !is_last_byte)
     buffers.back() = asio::buffer(buffers.back(), buffers.back().size() - 1);
   asio::error_code error;

@@ -96,7 +96,6 @@ set(sources
     group/offsets_records.cpp
     group/offsets_topic.cpp
     group/target_planner.cpp
-    node/append_pacer.cpp
     health/known_findings.cpp
     health/probes.cpp
     node/disk_eviction.cpp

@@ -6,13 +6,16 @@
 #include "stream/api/service.hpp"
 #include "stream/format/batch.hpp"
 #include "support/temp_dir.hpp"
+#include "support/toy_cipher.hpp"
 
 namespace varve::test {
 namespace {
 
 // The topic "x" in real files.
 struct MappedRig {
-  explicit MappedRig(std::uint32_t partitions = 1, stream::TopicConfig config = {}) {
+  explicit MappedRig(std::uint32_t partitions = 1, stream::TopicConfig config = {},
+                     stream::BrokerOptions options = {})
+      : broker(stream::Broker::open(directory.path(), std::move(options)).value()) {
     broker.create_topic("x", {.partitions = partitions, .config = std::move(config)}).value();
   }
 
@@ -52,7 +55,7 @@ struct MappedRig {
   }
 
   TempDir directory;
-  stream::Broker broker = stream::Broker::open(directory.path()).value();
+  stream::Broker broker;
   kafka::Server server = kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
   KafkaClient client{server};
   std::int64_t end = 0;
@@ -132,6 +135,46 @@ TEST_CASE("kafka copies: borrowed batches are not current once they may have cha
     CHECK_FALSE(stream::has_valid_crc(batch.stored));
   }
   CHECK_FALSE(batch.owner->is_current());
+}
+
+TEST_CASE("kafka copies: the partitions of a fetch complete it together") {
+  MappedRig rig(6);
+  const auto batch = batch_of(std::string(20'000, 'a'));
+  wire::ProduceRequest produce = produce_of(batch);
+  stream::FetchRequest fetch{.may_borrow = true};
+  for (std::int32_t index = 0; index < 6; ++index) {
+    produce.topics[0].partitions[0].index = index;
+    REQUIRE(errors_of(rig.client.call(produce)).empty());
+    fetch.partitions.push_back({{"x", index}});
+  }
+  std::vector<std::size_t> borrowed;
+  for (const stream::FetchedPartition& one : stream::wait_for<stream::FetchResult>(
+           [&](auto done) { rig.broker.service()->fetch(fetch, std::move(done)); }))
+    borrowed.push_back(one.borrowed.size());
+  CHECK(borrowed == std::vector<std::size_t>{0, 0, 0, 1, 1, 1});
+}
+
+TEST_CASE("kafka copies: an encrypted log lends its decrypted batches") {
+  MappedRig rig(1, {}, {.cipher = std::make_shared<ToyCipher>(ToyKeys{7})});
+  std::string all;
+  for (int i = 0; i < 5; ++i) all += rig.append(100'000);
+  CHECK(rig.count_borrowed(1) == 5);
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+}
+
+TEST_CASE("kafka copies: borrowed batches outlast their compaction") {
+  const stream::TopicConfig segments{{"segment.bytes", "262144"}};
+  MappedRig rig(1, segments);
+  const std::string value(100'000, 'v');
+  const Record record{bytes("key"), bytes(value)};
+  const auto batch = stream::encode_batch({&record, 1}, {}).value();
+  for (int i = 0; i < 7; ++i) REQUIRE(errors_of(rig.client.call(produce_of(batch))).empty());
+  const std::vector<stream::BorrowedBatch> borrowed = rig.borrow();
+  REQUIRE(borrowed.size() == 7);
+
+  rig.broker.alter_topic("x", {.compaction = Compaction(), .config = segments}).value();
+  REQUIRE(comes_true([&] { return rig.count_borrowed(1) < 7; }));
+  CHECK(std::ranges::all_of(borrowed, stream::has_valid_crc, &stream::BorrowedBatch::stored));
 }
 
 TEST_CASE("kafka copies: two workers fill a response as one would") {

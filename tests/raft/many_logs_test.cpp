@@ -105,11 +105,14 @@ TEST_CASE("job pool: a round is reported although a later sync blocks", "[raft][
   std::atomic<int> synced{0};
   std::atomic<int> reported{0};
   std::promise<void> go_on;
-  JobPool pool("varve-test", 2, 0, 0, [&] { reported = synced.load(); });
+  const std::size_t blocking = GENERATE(1U, 3U);
+  JobPool pool("varve-test", blocking + 1, 0, 0, [&] { reported = synced.load(); });
   std::deque<JobPool::Queue> queues;
   constexpr int brief = 100;  // enough for the pool to expect more of them
   for (int i = 0; i < brief; ++i) queues.emplace_back(pool).store([] {}, [&] { ++synced; });
-  queues.emplace_back(pool).store([] {}, [until = go_on.get_future().share()] { until.wait(); });
+  const auto until = go_on.get_future().share();
+  for (std::size_t i = 0; i < blocking; ++i)
+    queues.emplace_back(pool).store([] {}, [until] { until.wait(); });
   pool.dispatch();
   CHECK(comes_true([&] { return reported == brief; }));
   go_on.set_value();

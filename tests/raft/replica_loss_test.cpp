@@ -7,6 +7,7 @@
 #include "support/paths.hpp"
 #include "support/storage_files.hpp"
 #include "trio.hpp"
+#include "varve/detail/manifest/sync_marks.hpp"
 
 namespace varve::test {
 namespace {
@@ -215,7 +216,9 @@ TEST_CASE("raft: notes keep their version 1 encoding", "[raft][loss][formats]") 
   Script script;
   ReplicaLog& log = script.replicator->log();
   log.set_notes(encode(notes));
-  const std::vector<std::byte> file = copy_files(*script.storage).at("REPLICA");
+  std::vector<std::byte> file = copy_files(*script.storage).at("REPLICA");
+  // The sync marks depend on the log's random id and on its directory.
+  std::fill_n(&file.at(detail::SyncMarks::state_at), 16, std::byte{0});
   std::string hex;
   for (std::size_t at = 0; at < 208; ++at) {
     constexpr std::string_view digits = "0123456789abcdef";

@@ -87,7 +87,7 @@ class Script final : public ReplicaHost {
   }
 
   void remind_soon() override { awaits_reminder = true; }
-  bool is_busy() noexcept override { return busy; }
+  bool omits_notices() noexcept override { return busy; }
   void remind() {
     if (std::exchange(awaits_reminder, false)) replica->on_reminder();
   }

@@ -513,7 +513,7 @@ raft::ReplicaHooks Replicas::hooks(const LocalReplica& record) const {
     return collector_.set_aside(record, RetireReason::skipped, committed, end);
   };
   return {[this, record](OffsetRange offsets) { core_.overwritten.save(record, offsets); },
-          before_reset};
+          before_reset, /*on_old_copy=*/{}, /*followers_can_wait=*/true};
 }
 
 Result<void> Replicas::set_aside(const GroupId& group, Offset end) const {

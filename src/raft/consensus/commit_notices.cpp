@@ -20,7 +20,7 @@ std::uint64_t CommitNotices::news_for(const RaftEngine::Peer& peer, std::uint64_
 
 void CommitNotices::schedule() {
   const std::uint64_t committed = context_.tail.committed();
-  if (due_ != 0 || committed <= carried_ || context_.host.is_busy()) return;
+  if (due_ != 0 || committed <= carried_ || context_.host.omits_notices()) return;
   for (const RaftEngine::Peer& peer : engine_.peers()) {
     if (news_for(peer, committed) == 0) continue;
     due_ = committed;

@@ -2,7 +2,7 @@
 //
 // A notice is an AppendEntries without entries, like a heartbeat. It leaves a moment after the
 // commit, so that a busy log, whose next entries carry the commit anyway, sends none. Neither
-// does a busy node, on which notices and their replies would double the messages.
+// do the partitions of a busy broker, where notices and their replies would double the messages.
 #pragma once
 
 #include <cstdint>

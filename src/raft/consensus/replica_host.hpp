@@ -77,8 +77,8 @@ class ReplicaHost {
   // Calls Replica::on_reminder() in about a millisecond. If it never does, followers learn of the
   // last commit from a heartbeat.
   virtual void remind_soon() {}
-  // Whether so many logs are being written that no message should be sent only to save time.
-  virtual bool is_busy() noexcept { return false; }
+  // Whether followers should learn of commits only from entries and heartbeats, to save messages.
+  virtual bool omits_notices() noexcept { return false; }
 
   // The links of this node, which must outlive the replica. Null: the replica never sleeps.
   virtual NodeLinks* links() noexcept { return nullptr; }

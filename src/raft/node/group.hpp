@@ -97,7 +97,9 @@ class Group final : public Replicator, public ReplicaHost {
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
   void store(const std::shared_ptr<StoreJob>& job) override;
-  bool is_busy() noexcept override { return core_.shared->budgets.is_busy(); }
+  bool omits_notices() noexcept override {
+    return hooks_.followers_can_wait && core_.shared->budgets.is_busy();
+  }
   void remind_soon() override { core_.shared->remind_soon(core_.log); }
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }

@@ -110,7 +110,8 @@ void JobPool::unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept {
 }
 
 void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
-  for (bool overdue = false; !stopped_ && !needs_thread() && !overdue;) {
+  bool overdue = false;
+  while (!stopped_ && !needs_thread() && !overdue) {
     ++waiting_;
     if (needs_standby()) {
       standby_ = true;
@@ -122,6 +123,14 @@ void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
     --waiting_;
     notified_ = false;
   }
+  if (overdue && (has_work() || unreported_)) note_stall(lock);
+}
+
+// The jobs that are running have not been brief after all.
+void JobPool::note_stall(std::unique_lock<std::mutex>& lock) {
+  ++stalls_;
+  brief_running_ = 0;
+  report(lock);
 }
 
 JobPool::Queue& JobPool::next_ordinary() noexcept {
@@ -162,6 +171,7 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   ordinary_running_ += ordinary;
   urgent_running_ += 1 - ordinary;
   brief_running_ += brief;
+  const std::uint64_t stalls = stalls_;
   // If this job blocks after all, a waiting thread makes the report.
   const bool holds_report = follows && brief != 0 && waiting_ > 0;
   const bool reports = !holds_report && std::exchange(unreported_, false);
@@ -172,12 +182,13 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   const auto took = std::chrono::steady_clock::now() - begun;
   job.work = nullptr;
   lock.lock();
-  if (job.kind == Kind::append || follows) (*history <<= 1)[0] = took > brief_job;
+  const bool has_stalled = brief != 0 && stalls != stalls_;
+  if (job.kind == Kind::append || follows || has_stalled) (*history <<= 1)[0] = took > brief_job;
   round_has_synced_ = round_has_synced_ || (round != 0 && round == rounds_);
   unreported_ = unreported_ || is_sync;
   ordinary_running_ -= ordinary;
   urgent_running_ -= 1 - ordinary;
-  brief_running_ -= brief;
+  if (!has_stalled) brief_running_ -= brief;
   queue.running_ = false;
   queue.line_up();
   if (queue.closed_) job_ended_.notify_all();

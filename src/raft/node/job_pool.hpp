@@ -93,6 +93,7 @@ class JobPool {
   bool needs_thread() const noexcept;
   void unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept;
   void await_work(std::unique_lock<std::mutex>& lock);
+  void note_stall(std::unique_lock<std::mutex>& lock);
   Queue& next_ordinary() noexcept;
   void report(std::unique_lock<std::mutex>& lock);
   void run_next(std::unique_lock<std::mutex>& lock);
@@ -116,9 +117,10 @@ class JobPool {
   bool unreported_ = false;
   std::size_t ordinary_running_ = 0;
   std::size_t urgent_running_ = 0;
-  std::size_t brief_running_ = 0;
+  std::size_t brief_running_ = 0;  // that began after the last stall
+  std::uint64_t stalls_ = 0;
   History appends_;
-  History syncs_ = History().set();  // only those that began after another of their round had ended
+  History syncs_ = History().set();  // without the first of a round, unless it stalled the others
   std::size_t waiting_ = 0;          // threads
   bool notified_ = false;            // one of them is about to look for work
   bool standby_ = false;             // one of them waits with a timeout

@@ -75,12 +75,14 @@ struct Confirmation {
   bool may_lack_entries = false;  // that were committed on the other replica
 };
 
-// What the owner of a replica hears of its files. Each may be empty. The first two may block, and
-// the log does not change meanwhile.
+// What the owner of a replica hears of its files. Each call may be empty. The first two may block,
+// and the log does not change meanwhile.
 struct ReplicaHooks {
   std::function<void(OffsetRange)> before_overwrite{};  // of records that the leader lacks
   std::function<Result<void>(Offset committed, Offset end)> before_reset{};  // see ReplicaHost
   std::function<void()> on_old_copy{};                                       // see ReplicaHost
+  // No request waits until a follower knows of a commit, so a busy node need not hurry to tell it.
+  bool followers_can_wait = false;
 };
 
 // Lets the owner of many logs pass work to the node, and get its results, in batches. Either may

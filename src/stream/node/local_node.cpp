@@ -172,7 +172,7 @@ class LocalNode final : public BrokerNode {
   Table transaction_table_{context_, "_transactions", &metadata_};
   LocalCatalog catalog_;
   CoordinatorShard shard_;
-  NodeService service_{*this, /*paces_appends=*/context_.options.journal_bytes != 0};
+  NodeService service_{*this};
   std::map<Uuid, std::size_t> stored_partitions_;  // how many each topic had at the start
   std::mutex closing_;
   Result<void> closed_;

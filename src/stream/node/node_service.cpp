@@ -6,7 +6,6 @@
 
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/disk_probe.hpp"
-#include "stream/node/append_pacer.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
@@ -51,11 +50,6 @@ void serve_at(const BrokerNode& node, Sent<DescribePartitionsV2>& sent) {
 }
 
 }  // namespace
-
-NodeService::NodeService(BrokerNode& node, bool paces_appends)
-    : node_(node),
-      pacer_(paces_appends ? std::make_shared<AppendPacer>(JournalOptions().flush_bytes_max)
-                           : nullptr) {}
 
 void NodeService::disk_space(const Done<DiskSpace>& done) {
   node_.context().executor.post([volume = node_.context().volume, done] {
@@ -112,7 +106,6 @@ TierMetrics NodeService::tier_metrics() const {
 
 void NodeService::produce(ProduceRequest request, Done<ProduceResult> done) {
   const auto partition = node_.find_partition(request.to);
-  if (partition && pacer_) return pacer_->produce(partition, std::move(request), std::move(done));
   if (partition) return partition->produce(std::move(request), std::move(done));
   ++node_.context().counters.batches_refused;
   done({node_.missing(request.to)});

@@ -1,7 +1,6 @@
 // NodeService: gives each request to a partition or the coordinator of its own node.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <utility>
 
@@ -11,13 +10,10 @@
 
 namespace varve::inline v0::stream {
 
-class AppendPacer;
-
 // In a cluster it refuses the requests that belong to another node. It is a member of its node.
 class VARVE_EXPORT NodeService final : public DirectService {
  public:
-  // `paces_appends`: see AppendPacer.
-  explicit NodeService(BrokerNode& node, bool paces_appends = false);
+  explicit NodeService(BrokerNode& node) : node_(node) {}
 
   BrokerNode& node() const { return node_; }
 
@@ -45,7 +41,6 @@ class VARVE_EXPORT NodeService final : public DirectService {
 
  private:
   BrokerNode& node_;
-  const std::shared_ptr<AppendPacer> pacer_;  // may be null
   FindingSource findings_{node_.context().findings,
                           [this](Findings& all) { add_node_findings(node_, all); }};
 };

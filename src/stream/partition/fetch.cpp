@@ -189,6 +189,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
     limits.bytes_max = std::min(size_from(cursor.wanted.bytes_max),
                                 before + total_max() - std::min(total_max(), total_.load()));
     limits.at_least_one = total_ == 0;
+    limits.other_bytes = total_ - before;
     if (view.archive && !limits.retry) limits.retry = callback(&Fetch::wake);
     ReadProgress progress = read_batches(view, cursor.offset, limits, cursor.result);
     if (progress.aborted) cursor.archived.swap(progress.aborted);

@@ -1,6 +1,5 @@
 #include "stream/partition/flusher.hpp"
 
-#include "stream/base/task_group.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
@@ -87,7 +86,6 @@ void Flusher::sync_shared() {
   const bool more = sharing_ = !due_.empty();
   lock.unlock();
   if (more) context_.executor.post([this] { sync_shared(); });
-  const TaskGroup group;  // for the batches that have waited for these replies
   for (const Due& one : round) {
     // A log that has failed ends at its durable offset, and only its own sync reports why.
     const std::int64_t durable = as_number(one.log->core().durable_offset());

@@ -112,8 +112,9 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
     const bool must = limits.at_least_one && size == 0;
     const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
     if (!must && !fits()) return true;
-    const bool borrows = limits.lender && stored >= borrowed_bytes_min &&
-                         size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
+    const bool borrows =
+        limits.lender && stored >= borrowed_bytes_min &&
+        limits.other_bytes + size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
     if (borrows && own) reader = &limits.lender->keep(*std::exchange(own, std::nullopt));
     if (borrows) reader->keep_batch();
     if (borrows && borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {

@@ -42,7 +42,7 @@ struct VARVE_EXPORT PartitionView {
 // Owns the borrowed batches of one fetch, through the Readers that keep them.
 class BatchLender final : public Lender {
  public:
-  // A partition's result borrows only the batches that take it to this size or beyond.
+  // A fetch's result borrows only the batches that take it to this size or beyond.
   static constexpr std::size_t result_bytes_min = 64u << 10;
 
   explicit BatchLender(Executor& executor) : executor_(executor) {}
@@ -68,6 +68,7 @@ struct ReadLimits {
   bool at_least_one = false;  // an empty `out` takes one batch of any size
   Task retry{};               // called when archived records that were not at hand can be read
   std::shared_ptr<BatchLender> lender{};  // null: all batches are copied
+  std::size_t other_bytes = 0;            // that the fetch has from its other partitions
 };
 
 struct ReadProgress {
