@@ -42,7 +42,8 @@ set(sources
     backup/take_backup.cpp
     base/broker_clock.cpp
     base/broker_journal.cpp
-  base/directory_stamp.cpp
+    base/cache_identity.cpp
+    base/directory_stamp.cpp
     base/disk_budget.cpp
     base/disk_probe.cpp
     base/error.cpp
@@ -55,6 +56,7 @@ set(sources
     base/own_files.cpp
     base/task_group.cpp
     base/timed_store.cpp
+    base/turns.cpp
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp

@@ -38,9 +38,10 @@ varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 
 foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over
-                          slow-catch-up large-batch hung-follower wrong-clock clock-jump)
+                          slow-catch-up large-batch hung-follower wrong-clock clock-jump
+                          idle-cache cache-setting)
   varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario})
-  if(NOT scenario MATCHES "^(dead-disk|cut-off|clock-jump)$") # ./dev test has one of each kind
+  if(NOT scenario MATCHES "^(dead-disk|cut-off|clock-jump|idle-cache)$") # ./dev test has one of each kind
     set_property(TEST "cluster sim: scenario ${scenario}" APPEND PROPERTY LABELS full)
   endif()
 endforeach()

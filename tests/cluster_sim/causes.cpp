@@ -38,6 +38,7 @@ const std::map<std::string_view, unsigned> causes_of_actions{
     {"cut_power", cause::power_loss},
     {"cut_all_power", cause::power_loss},
     {"remount", cause::power_loss},
+    {"remount_all", cause::power_loss},
     {"lose_objects", cause::lost_objects}};
 
 // Any one of the causes explains the event.

@@ -47,6 +47,13 @@ void cut_all_power(Scene& scene) {
   for (Node& node : scene.world.nodes) node.cut_power(kept_share(scene));
 }
 
+void remount_all(Scene& scene) {
+  await_activity(scene);
+  for (Node& node : scene.world.nodes) scene.world.lose_cache(node);
+  for (Node& node : scene.world.nodes) node.kill();
+  for (Node& node : scene.world.nodes) node.disk.lose_cache(kept_share(scene));
+}
+
 void pause_node(Scene& scene) {
   await_activity(scene);
   scene.node.pause();
@@ -169,6 +176,7 @@ ActionTable outage_actions() {
       {"cut_power", cut_power},
       {"cut_all_power", cut_all_power},
       {"remount", remount},
+      {"remount_all", remount_all},
       {"pause", pause_node},
       {"isolate", isolate_node},
       {"cut_link", cut_link},

@@ -229,8 +229,7 @@ class Planner {
     if (features_.encryption) faults.emplace_back("wrong_key");
     if (features_.store)
       faults.insert(faults.end(), {"cut_store", "stop_store", "hang_store", "shake_store"});
-    faults.insert(faults.end(), {"hang_disk", "fail_disk", "fail_disk", "crawl"});
-    if (!features_.write_caching || switches_.contains("remount")) faults.emplace_back("remount");
+    faults.insert(faults.end(), {"hang_disk", "fail_disk", "fail_disk", "crawl", "remount"});
     // A node that restarts alone cannot tell a wrong clock from downtime.
     if (features_.nodes > 1) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
@@ -287,8 +286,9 @@ class Planner {
     if (chance(3)) add_one_of({"stop", "kill", "isolate", "move"}, any_node());
     for (int left = pick_number(random_, 1, 3); left > 0; --left) {
       if (chance(3)) add_one_of({"toggle_caching", "delete_records"}, 1);
-      const char* const loss = switches_.contains("remount") ? "remount" : "cut_power";
-      add_one_of({loss, loss, "cut_all_power", "kill_all"}, any_node());
+      // The marks go during the pause, and return after it.
+      if (chance(4)) add("idle", 1, pick<Time>(random_, {0ms, 5ms, 100ms, 1s}));
+      add_one_of({"remount", "cut_power", "cut_all_power", "remount_all", "kill_all"}, any_node());
       add_one_of({"heal", "start_all", "start_all"}, any_node());
     }
     add(chance() ? "settle" : "heal_all", 1);

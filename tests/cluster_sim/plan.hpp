@@ -11,9 +11,8 @@
 
 namespace varve::cluster_sim {
 
-// What a seed must have, instead of drawing it by chance. Only "remount" is never drawn: write
-// caching does not notice a cache that is lost without a reboot.
-inline constexpr std::array switch_names{"archive", "queues", "remount", "write-caching"};
+// What a seed must have, instead of drawing it by chance.
+inline constexpr std::array switch_names{"archive", "queues", "write-caching"};
 using Switches = std::set<std::string>;
 
 struct Topic {

@@ -212,6 +212,40 @@ void hung_follower(Scene& scene) {
   require_at_most("MiB that all nodes have gained", heap_mib() - before, 128);
 }
 
+void cache_bulk_topic(World& world, const char* caches) {
+  must(world, [&](stream::Broker& broker) {
+    return broker.alter_topic("bulk", {.config = {{"write.caching", caches}}});
+  });
+}
+
+// The scenario names no power loss as a cause, so a replica that suspects one fails it too.
+void idle_cache(Scene& scene) {
+  World& world = scene.world;
+  create_bulk_topic(world, 3);
+  cache_bulk_topic(world, "true");
+  await_health(world);
+  fill_bulk_topic(world, 60, 100);
+  scheduler().sleep(8s);
+  for (Node& node : world.nodes) node.cut_power(0);
+  for (Node& node : world.nodes)
+    if (&node != &scene.node) node.start();
+  scheduler().sleep(10s);
+  fill_bulk_topic(world, 60, 100);
+}
+
+void cache_setting(Scene& scene) {
+  World& world = scene.world;
+  create_bulk_topic(world, 100);
+  for (Node& node : world.nodes) node.disk.sync_latency = 10ms;
+  for (const char* const caches : {"true", "false"}) {
+    world.append_times.clear();
+    cache_bulk_topic(world, caches);
+    scheduler().sleep(20s);
+    require_at_most("longest append to another topic in us", take_latency(world, 100), 300'000);
+    fill_bulk_topic(world, 200, 100);
+  }
+}
+
 // The final audit finds an active segment that has outgrown segment.bytes.
 void restore_and_write(Scene& scene) {
   for (const char* const action : {"back_up", "restore", "settle"})
@@ -246,6 +280,8 @@ const std::map<std::string_view, void (*)(Scene&)>& scenarios() {
       {"old-sole-voter", old_sole_voter},
       {"backup-yields", backup_yields},
       {"disk-model", disk_model},
+      {"idle-cache", idle_cache},
+      {"cache-setting", cache_setting},
       {"restore", restore_and_write}};
   return all;
 }

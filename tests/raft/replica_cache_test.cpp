@@ -13,7 +13,8 @@ struct CachingFollower final : CacheOwner {
     receive_batch(3, true);
   }
 
-  bool may_cache() const override { return is_marked; }
+  bool may_cache() const override { return true; }
+  bool keeps_unsynced() override { return is_marked; }
   bool caches_submission() const override { return true; }
   Past past() const override { return known; }
   void on_caught_up(std::uint64_t lost_term) override { known = {true, false, lost_term}; }

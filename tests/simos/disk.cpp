@@ -275,6 +275,7 @@ void Disk::cut_power(double keep) {
 }
 
 void Disk::lose_cache(double keep) {
+  ++mount_id;
   const auto top = inode_at(root_);
   write_back(top, root_, [keep] { return scheduler().random().fraction() < keep; });
   fs::remove_all(root_);

@@ -72,6 +72,7 @@ class Disk {
   bool fails_reads = false;
   bool hangs = false;
   int boot_id = next_boot_id();  // changes with each power cut
+  std::uint64_t mount_id = 1;    // changes whenever the cache is lost
   // Called after "mkdir", "rename" (with the old path), "unlink" and "overwrite" (a write at position 0).
   std::function<void(std::string_view call, const std::filesystem::path& path)> on_change{};
 

@@ -271,7 +271,10 @@ int fstat(int fd, struct stat* status) noexcept {
   const int result = VARVE_REAL(statx)(directory, name, flags, mask | STATX_INO, status);
   if (result != 0 || own_disk() == nullptr) return result;
   const timespec created = timespec_of(own_disk()->creation_time(status->stx_ino));
-  status->stx_mask |= STATX_BTIME;
+  constexpr unsigned unique_mount_id = 0x4000;
+  status->stx_mask |= STATX_BTIME | unique_mount_id;
+  status->stx_dev_major = status->stx_dev_minor = 0;  // sysfs knows nothing of this disk
+  status->stx_mnt_id = own_disk()->mount_id;
   status->stx_btime = {created.tv_sec, static_cast<std::uint32_t>(created.tv_nsec), 0};
   return 0;
 }

@@ -1,5 +1,7 @@
 #include <fstream>
 
+#include "stream/partition/partition.hpp"
+#include "stream/partition/side_files.hpp"
 #include "stream/partition/write_cache.hpp"
 #include "stream/rig.hpp"
 #include "stream/topic/topic_rules.hpp"
@@ -14,11 +16,21 @@ struct CachedTopic {
   explicit CachedTopic(TopicConfig config = {}) {
     config.insert({{"write.caching", "true"}, {"flush.ms", "86400000"}});
     rig.create("t", 1, config);
-    REQUIRE(rig.produce(batch_of({"a"})).status.ok());
-    rig.restart();
+    wake("a");
     REQUIRE(rig.read() == Strings{"a"});
     syncs_before = syncs();
     REQUIRE(rig.produce(batch_of({"b"})).status.ok());
+  }
+  // An idle partition syncs this record, and then stores its mark.
+  void wake(const std::string& value) {
+    REQUIRE(rig.produce(batch_of({value})).status.ok());
+    REQUIRE(comes_true([&] { return is_marked(); }));
+  }
+  bool is_marked() const {
+    const auto folder =
+        Partition::folder_name({"t", 0}, rig.broker->service()->catalog().topic("t")->id);
+    const auto stored = SideFiles{"_cached"}.read(*rig.volume, folder);
+    return stored && stored->find("boot") != std::string::npos;
   }
   std::uint64_t syncs() const { return rig.volume->folder("t-0")->calls(StorageOp::sync); }
   int losses() const { return events->count("write_cache_lost"); }
@@ -48,10 +60,10 @@ TEST_CASE("write caching: each power loss begins a leader epoch that shows the t
   Rig& rig = topic.rig;
   for (int losses = 0; losses < 2; ++losses) {
     rig.cut_power();
-    REQUIRE(rig.produce(batch_of({"c"})).status.ok());
-    rig.restart();
+    topic.wake("c");
     REQUIRE(rig.offset(ListOffset::latest).leader_epoch == losses + 1);
   }
+  rig.restart();
   for (std::int32_t epoch = 0; epoch <= 2; ++epoch) {
     CHECK(rig.ask(EndOfEpoch{{"t", 0}, epoch, 2}).offset == epoch + 1);
     const FetchedPartition fetched = rig.fetch(epoch);
@@ -73,6 +85,16 @@ TEST_CASE("write caching: a crash without a reboot is not reported as a loss") {
   topic.rig.restart();
   CHECK(topic.rig.read() == Strings{"a", "b"});
   CHECK(topic.losses() == 0);
+}
+
+TEST_CASE("write caching: an idle partition loses nothing, and caches again when it is used") {
+  CachedTopic topic(TopicConfig{{"flush.ms", "1"}});
+  REQUIRE(comes_true([&] { return !topic.is_marked(); }));
+  REQUIRE(topic.rig.offset(ListOffset::latest).offset == 2);  // the mark's removal is durable
+  topic.rig.cut_power();
+  CHECK(topic.rig.read() == Strings{"a", "b"});
+  CHECK(topic.losses() == 0);
+  topic.wake("c");
 }
 
 TEST_CASE("write caching: a transaction is synced, with all before it") {
@@ -128,9 +150,10 @@ TEST_CASE("write caching: a partition that cannot store its mark syncs its recor
   topic.rig.volume->folder("_cached")->inject({.ops = {StorageOp::write}});
   topic.rig.restart();
   REQUIRE(topic.rig.produce(batch_of({"c"})).status.ok());
-  CHECK(topic.events->count("write_cache_mark_failed") == 1);
+  CHECK(comes_true([&] { return topic.events->count("write_cache_mark_failed") == 1; }));
+  REQUIRE(topic.rig.produce(batch_of({"d"})).status.ok());
   topic.rig.cut_power();
-  CHECK(topic.rig.read() == Strings{"a", "b", "c"});
+  CHECK(topic.rig.read() == Strings{"a", "b", "c", "d"});
 }
 
 TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgraded cluster") {

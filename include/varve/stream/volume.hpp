@@ -47,8 +47,9 @@ class Volume {
   // DiskLimits::bytes_max needs it. May block.
   virtual std::optional<std::uint64_t> used_bytes() const { return std::nullopt; }
 
-  // One line of text that changes whenever unsynced writes may have been lost, such as the kernel's
-  // boot id. If it is empty, a topic with write.caching takes every crash for a power loss.
+  // One line of text that changes whenever unsynced writes may have been lost: with each boot, and
+  // when the device is mounted again. If it is empty, a topic with write.caching takes every crash
+  // for a power loss.
   virtual std::string boot_id() const { return {}; }
 };
 

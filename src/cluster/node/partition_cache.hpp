@@ -17,7 +17,8 @@ class PartitionCache final : public raft::CacheOwner {
   PartitionCache(std::shared_ptr<stream::WriteCache> cache, OnCaughtUp on_caught_up)
       : cache_(std::move(cache)), on_caught_up_(std::move(on_caught_up)) {}
 
-  bool may_cache() const override { return cache_->is_active(); }
+  bool may_cache() const override { return cache_->is_enabled(); }
+  bool keeps_unsynced() override { return cache_->keeps_unsynced(); }
   bool caches_submission() const override { return cache_->caches_round; }
   Past past() const override {
     return {cache_->has_cached(), cache_->is_lost(), cache_->lost_epoch()};

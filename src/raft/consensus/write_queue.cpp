@@ -91,7 +91,8 @@ void WriteQueue::write(Job& job) {
 
 void WriteQueue::sync(Job& job) {
   if (!job.result || job.reports_written) return;
-  if (std::ranges::any_of(job.writes, &Write::needs_sync)) job.result = log_.sync();
+  if (std::ranges::any_of(job.writes, &Write::needs_sync) || !host_.cache_owner()->keeps_unsynced())
+    job.result = log_.sync();
 }
 
 void WriteQueue::finish(Job& job) {

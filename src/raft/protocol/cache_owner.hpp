@@ -12,8 +12,11 @@ class CacheOwner {
  public:
   virtual ~CacheOwner() = default;
 
-  // Whether a later opening will know if the cache was lost. Once true, it stays so.
+  // Whether the log can have acknowledged entries that are not synced. Once true, it stays so.
   virtual bool may_cache() const = 0;
+  // Called once entries that allow caching are written: whether a later opening will know if the
+  // cache was lost. If not, they are synced.
+  virtual bool keeps_unsynced() = 0;
   // Called inside Replicator::submit: whether those entries may commit before they are synced.
   virtual bool caches_submission() const = 0;
 

@@ -17,6 +17,7 @@
 #include "stream/base/features.hpp"
 #include "stream/base/finding_board.hpp"
 #include "stream/base/node_capacity.hpp"
+#include "stream/base/turns.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/stream/options.hpp"
 #include "varve/stream/volume.hpp"
@@ -43,6 +44,7 @@ struct Context {
   std::atomic<bool> closed{false};
   DiskReserve reserve;
   Executor executor;
+  Turns slow_work{executor};  // that can fall due in all partitions at once
   mutable FindingBoard findings{};
   // What all nodes of the cluster support. It never falls once the broker is open.
   std::atomic<std::uint32_t> protocol_level{protocol_level_latest};

@@ -1,14 +1,13 @@
 #include "varve/stream/volume.hpp"
 
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <map>
 #include <mutex>
 #include <set>
 #include <utility>
 
+#include "stream/base/cache_identity.hpp"
 #include "stream/base/own_files.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -54,16 +53,6 @@ class SpaceTally {
   std::uint64_t total_ = 0;
 };
 
-std::string read_boot_id() {
-  const int file = ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-  if (file < 0) return {};
-  std::string line(64, '\0');
-  const ssize_t size = ::read(file, line.data(), line.size());
-  ::close(file);
-  line.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
-  return line.substr(0, line.find('\n'));
-}
-
 // Keeps a folder open that all partitions write to, because each new handle syncs the folder's
 // parent once. The handle also keeps the inode number from being reused.
 class SharedFolder {
@@ -92,7 +81,12 @@ class FileVolume final : public Volume {
       : root_(std::move(root)), path_(root_->describe()) {}
 
   std::string describe() const override { return path_.string(); }
-  std::string boot_id() const override { return boot_id_; }
+
+  // Folders are opened by their paths, so the mount can change while the broker runs.
+  std::string boot_id() const override {
+    const std::string mount = read_mount_id(path_);
+    return boot_id_.empty() || mount.empty() ? std::string() : boot_id_ + "/" + mount;
+  }
 
   Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
     VARVE_TRY(check(folder));

@@ -112,10 +112,10 @@ Result<void> LocalPartition::append(StoredBatch& batch, const std::optional<Mark
     state().change_producers([&](auto& all) { all.add_failure(batch.header, batch.base_time_ms); });
     return stored;
   }
-  const bool caches = cache()->is_active();
+  const bool caches = cache()->is_enabled();
   const std::int64_t end = batch.header.end_offset();
   if (caches && (marker || batch.header.transactional() ||
-                 !cache()->admit(state().log()->core(), end, encoded.bytes.size())))
+                 !admits_to_cache(end, encoded.bytes.size()) || !cache()->keeps_unsynced()))
     state().require_sync(end);
   auto applied = state().apply(batch, marker, sent_after);
   if (caches) state().publish(*state().log());

@@ -113,10 +113,8 @@ void LocalPartition::rewind_offsets(RewindOffsets::Loss loss) {
       }
       --self->rewinds_;
       const auto epochs = self->view().epochs;  // null while it is offline
-      if (self->rewinds_ == 0 && epochs && self->has_lost_cache()) {
+      if (self->rewinds_ == 0 && epochs && self->has_lost_cache())
         self->cache()->end_loss(0, *epochs);
-        if (!self->cache()->is_active()) self->state().set_caching(false);
-      }
       for (const Task& task : std::exchange(self->held_back_, {})) task();
     });
   });

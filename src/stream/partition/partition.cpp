@@ -47,12 +47,12 @@ std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts
   if (!ports.replicate) {
     auto local = std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
                                                   std::move(settings));
-    local->damage().attach(local);
+    local->attach();
     return local;
   }
   auto replica = std::make_shared<ReplicatedPartition>(context, ports, std::move(id), topic_id,
                                                        std::move(settings));
-  replica->damage().attach(replica);
+  replica->attach();
   replica->start();
   return replica;
 }
@@ -81,14 +81,40 @@ std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_i
   return fmt::format("{:.200}-{}.{}", id.topic, id.partition, to_text(topic_id));
 }
 
+void Partition::attach() {
+  damage().attach(shared_from_this());
+  cache_->attach([weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->post([&partition = *self] {
+      if (!partition.cache_->needs_review()) return;
+      partition.post_in_turn([&partition] {
+        if (partition.state_.log()) partition.cache_->review(partition.state_.log()->core());
+      });
+    });
+  });
+}
+
+void Partition::post_in_turn(Task work) {
+  context_.slow_work.take([self = shared_from_this(), work = std::move(work)](Turns::Turn turn) {
+    self->post([work, turn = std::move(turn)] { work(); });
+  });
+}
+
+bool Partition::must_reopen() const {
+  return state_.log() && (opened_with_->segment_bytes != settings_->segment_bytes ||
+                          opened_with_->segment_age != settings_->segment_age ||
+                          opened_with_->write_caching != settings_->write_caching);
+}
+
 void Partition::configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) {
   post([this, next = std::move(settings), done = std::move(done)] {
-    const auto old = std::exchange(settings_, next);
+    settings_ = next;
     space_->configure(*next);
     if (!state_.log()) return done({});
-    done(reconfigure(old->segment_bytes != next->segment_bytes ||
-                     old->segment_age != next->segment_age ||
-                     old->write_caching != next->write_caching));
+    Status applied = reconfigure(/*reopens=*/false);
+    if (!applied.ok() || !must_reopen()) return done(std::move(applied));
+    post_in_turn([this, done] { done(must_reopen() ? reconfigure(/*reopens=*/true) : Status()); });
   });
 }
 
@@ -133,6 +159,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
 }
 
 Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
+  opened_with_ = settings_;
   const std::optional<FlushLimits>& limits = settings_->write_caching;
   VARVE_TRY(cache_->before_open(limits));
   // The other half is for what arrives during the sync.
@@ -143,7 +170,7 @@ Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
     if (auto marked = cache_->after_open((*log)->core()); !marked) log = marked.error();
   }
   if (!log.has_value()) cache_->after_failed_open(log.error());
-  state_.set_caching(cache_->is_active());
+  state_.set_caching(cache_->is_enabled());
   return log;
 }
 
@@ -151,6 +178,12 @@ Result<void> Partition::close_files(PartitionLog& log) {
   auto closed = log.core().close();
   cache_->after_close(closed);
   return closed;
+}
+
+// New limits wait for the log to be reopened, and the old ones must not be used meanwhile.
+bool Partition::admits_to_cache(std::int64_t end, std::uint64_t bytes) const {
+  return settings_->write_caching == opened_with_->write_caching &&
+         cache_->admit(state_.log()->core(), end, bytes);
 }
 
 // One synced copy is enough, because the most complete one leads after a power loss.

@@ -31,6 +31,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The folder of a partition's log, and the name of its producer snapshot.
   static std::string folder_name(const TopicPartition& id, const Uuid& topic_id);
 
+  // For make_partition().
+  void attach();
+
   // After Errc::request_timed_out the batch may or may not be in a replicated log. After
   // Errc::not_leader_or_follower and Errc::not_enough_replicas this call has appended nothing.
   virtual void produce(ProduceRequest request, Done<ProduceResult> done) = 0;
@@ -47,6 +50,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   void handle(EndOfEpoch request, Done<OffsetResult> done);
   void handle(const DeleteRecords& request, Done<OffsetResult> done);
 
+  // If the log must be reopened, that waits for its turn among the node's partitions.
   void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done);
 
   // Call it once per BrokerOptions::expiration_interval, on every replica.
@@ -174,6 +178,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // As PartitionLog::open and Log::close. They also keep the WriteCache up to date.
   Result<std::shared_ptr<PartitionLog>> open_files(Options options);
   Result<void> close_files(PartitionLog& log);
+  // Whether the settings and their limits let an append be acknowledged from the page cache.
+  bool admits_to_cache(std::int64_t end, std::uint64_t bytes) const;
   void log_cache_loss(std::int64_t end) const;
   Result<void> apply_policies();
   // Validates and converts the request's batch. After an error `result` is the reply.
@@ -193,6 +199,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   bool is_closed() const { return closed_; }
 
  private:
+  // As post(), for work that waits for several syncs.
+  void post_in_turn(Task work);
+  bool must_reopen() const;
   Result<void> configure_archive();
   Result<void> apply_retention();
   void save_times(bool closing);
@@ -210,6 +219,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // For the strand.
   std::shared_ptr<const TopicSettings> settings_;
+  std::shared_ptr<const TopicSettings> opened_with_;
   bool offline_ = false;
   bool closed_ = false;
 

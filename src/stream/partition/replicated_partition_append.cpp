@@ -189,7 +189,7 @@ bool ReplicatedPartition::has_unreported_loss() const {
 
 // A member that does not vote could be left with the only copy, and could not be elected.
 bool ReplicatedPartition::may_cache(const AppendRound& round) const {
-  if (!cache()->is_active()) return false;
+  if (!cache()->is_enabled()) return false;
   std::int64_t end = state().end();
   std::uint64_t bytes = 0;
   for (const QueuedAppend& one : round.requests) {
@@ -199,7 +199,7 @@ bool ReplicatedPartition::may_cache(const AppendRound& round) const {
     bytes += one.batch.header.size;
   }
   return std::ranges::all_of(state().replication().members, &Replication::Member::votes) &&
-         cache()->admit(state().log()->core(), end, bytes);
+         admits_to_cache(end, bytes);
 }
 
 // Once new records reach a group's offset, nothing shows that it is from records that were lost. A

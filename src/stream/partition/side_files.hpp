@@ -9,7 +9,7 @@
 namespace varve::inline v0::stream {
 
 // All members block. Changes are atomic, and durable on return.
-struct SideFiles {
+struct VARVE_EXPORT SideFiles {
   std::string_view folder_name;
 
   Result<std::string> read(Volume& volume, const std::string& name) const;

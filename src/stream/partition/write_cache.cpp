@@ -1,5 +1,6 @@
 #include "stream/partition/write_cache.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -14,6 +15,10 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr SideFiles cache_marks{"_cached"};
+
+// Beyond flush.ms. It bounds the syncs that the marks of a partition with little traffic cost.
+constexpr Millis idle_margin{3000};
+constexpr Millis flush_delay_max = std::chrono::hours(24);
 
 }  // namespace
 
@@ -47,6 +52,7 @@ std::string WriteCache::caching_state() const {
 
 Result<void> WriteCache::before_open(const std::optional<FlushLimits>& limits) {
   window_ = UnsyncedWindow(limits.value_or(FlushLimits()));
+  idle_time_ = idle_margin + std::min(limits.value_or(FlushLimits()).delay, flush_delay_max);
   const auto stored = cache_marks.read(*context_.volume, folder_);
   if (!stored && !detail::is_missing(stored.error())) return stored.error();
   const CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
@@ -64,7 +70,8 @@ Result<void> WriteCache::before_open(const std::optional<FlushLimits>& limits) {
 Result<void> WriteCache::after_open(Log& log) {
   if (may_be_marked_) VARVE_TRY(log.sync());
   is_open_ = true;
-  is_active_ = update_mark() && is_enabled_;
+  update_mark();
+  is_idle_ = true;
   return {};
 }
 
@@ -77,14 +84,50 @@ void WriteCache::after_failed_open(const Error& error) {
 }
 
 void WriteCache::after_close(const Result<void>& closed) {
-  const bool was_active = is_active_.exchange(false);
+  is_active_ = false;
+  context_.executor.cancel(timer_);
+  const bool had_unsynced = std::exchange(has_unsynced_, false);
   if (!std::exchange(is_open_, false) || (!closed && detail::is_transient(closed.error()))) return;
-  if (!closed && was_active) is_lost_ = true;
+  if (!closed && had_unsynced) is_lost_ = true;
   update_mark();
 }
 
 bool WriteCache::admit(const Log& log, std::int64_t end, std::uint64_t bytes) {
-  return is_active_ && window_.admit({end, bytes, Clock::now()}, as_number(log.durable_offset()));
+  return is_enabled_ && window_.admit({end, bytes, Clock::now()}, as_number(log.durable_offset()));
+}
+
+bool WriteCache::keeps_unsynced() {
+  used_at_ = Clock::now();
+  if (is_active_) return true;
+  if (is_idle_.exchange(false)) on_due_();
+  return false;
+}
+
+bool WriteCache::needs_review() {
+  if (!is_open_ || !is_enabled_) return false;
+  if (!is_active_ || !is_in_use()) return true;
+  review_at(used_at_.load() + idle_time_);
+  return false;
+}
+
+void WriteCache::review(Log& log) {
+  if (!needs_review()) return;
+  if (is_in_use()) {
+    has_unsynced_ = true;
+    is_active_ = update_mark();
+    return review_at(Clock::now() + idle_time_);
+  }
+  // First, so that the sync covers every append for which keeps_unsynced() has returned true.
+  is_active_ = false;
+  // The log's observer learns of a lasting failure.
+  if (has_unsynced_ && !log.sync()) return review_at(Clock::now() + idle_time_);
+  has_unsynced_ = false;
+  if (!update_mark()) return review_at(Clock::now() + idle_time_);
+  is_idle_ = true;
+}
+
+void WriteCache::review_at(Clock::time_point when) {
+  context_.executor.cancel(std::exchange(timer_, context_.executor.at(when, on_due_)));
 }
 
 // No producer appends before end_loss(), so a crash until then can repeat the epoch.
@@ -105,7 +148,7 @@ void WriteCache::end_loss(std::uint32_t lost_epoch, EpochHistory epochs) {
 // After an error either mark may be stored.
 bool WriteCache::update_mark() {
   CacheMark mark{.lost_epoch = lost_epoch_, .epochs = epochs_};
-  if (is_open_ && is_enabled_) mark.state = caching_state();
+  if (has_unsynced_) mark.state = caching_state();
   if (is_lost_) mark.state = CacheMark::lost;
   const bool is_synced = mark.state == CacheMark::synced;
   if (is_synced && !may_be_marked_) return true;
@@ -113,7 +156,7 @@ bool WriteCache::update_mark() {
                           ? cache_marks.remove(*context_.volume, folder_)
                           : cache_marks.store(*context_.volume, folder_, mark.encode());
   may_be_marked_ = !is_synced || !stored;
-  if (!stored) {
+  if (!std::exchange(has_warned_, !stored) && !stored) {
     context_.log(LogLevel::warn, "write_cache_mark_failed",
                  {{"folder", folder_}, {"error", stored.error().message()}});
   }

@@ -38,21 +38,29 @@ class WriteCache {
   WriteCache(Context& context, std::string folder)
       : context_(context), folder_(std::move(folder)) {}
 
+  // Call it once, before the first opening. `on_due` is called on any thread, and must not block. It
+  // has the strand call review() if needs_review() says so.
+  void attach(Task on_due) { on_due_ = std::move(on_due); }
+
   // Call these around each opening of the log. `limits`: set if the topic asks for caching.
   Result<void> before_open(const std::optional<FlushLimits>& limits);
   Result<void> after_open(Log& log);
   void after_failed_open(const Error& error);
   void after_close(const Result<void>& closed);
-  // Whether an append that ends at `end` may be acknowledged before `log` has synced it.
+  // Whether the limits let an append that ends at `end` be acknowledged before `log` has synced it.
   bool admit(const Log& log, std::int64_t end, std::uint64_t bytes);
+  // Any thread, without blocking. Call it after such an append is written: unless the mark is
+  // durable, the result is false, and the append must be synced.
+  bool keeps_unsynced();
+  // A partition has the mark only while it gets such appends.
+  bool needs_review();
+  void review(Log& log);
   // The loss has been repaired or reported.
   void end_loss(std::uint32_t lost_epoch, EpochHistory epochs = {});
   // Of a single node's log with this end. After a loss, a new epoch begins there.
   EpochHistory find_epochs(std::int64_t end);
 
   bool is_enabled() const { return is_enabled_; }
-  // Whether the mark is durable, so that records may be acknowledged before they are synced.
-  bool is_active() const { return is_active_; }
   bool has_cached() const { return has_cached_; }
   bool is_lost() const { return is_lost_; }
   std::uint32_t lost_epoch() const { return lost_epoch_; }
@@ -64,16 +72,25 @@ class WriteCache {
 
  private:
   std::string caching_state() const;
+  bool is_in_use() const { return Clock::now() < used_at_.load() + idle_time_; }
+  void review_at(Clock::time_point when);
   bool update_mark();
 
   Context& context_;
   const std::string folder_;
   UnsyncedWindow window_;
   EpochHistory epochs_;
+  Task on_due_;
+  Executor::Timer timer_{};
+  Millis idle_time_{0};
   bool is_open_ = false;
+  bool has_unsynced_ = false;  // it may have acknowledged records that are not synced
+  bool has_warned_ = false;
   bool may_be_marked_ = false;  // the file may have another state than `synced`
   std::atomic<bool> is_enabled_{false};
-  std::atomic<bool> is_active_{false};
+  std::atomic<bool> is_active_{false};  // the mark is durable
+  std::atomic<bool> is_idle_{false};    // no review is pending, so the next use asks for one
+  std::atomic<Clock::time_point> used_at_{Clock::time_point::min()};
   std::atomic<bool> has_cached_{false};
   std::atomic<bool> is_lost_{false};
   std::atomic<std::uint32_t> lost_epoch_{0};
