@@ -2,7 +2,6 @@
 #include "cluster/golden_samples.hpp"
 #include "site.hpp"
 #include "stream/api/service.hpp"
-#include "stream/client/health_check.hpp"
 #include "stream/tiering/sign_of_life.hpp"
 
 namespace varve::test {

@@ -67,13 +67,9 @@ std::int64_t segment_bytes(const std::vector<SegmentInfo>& segments, Offset begi
 }
 
 std::optional<Millis> age_at(const PartitionLog& log, std::int64_t offset, std::int64_t now_ms) {
-  std::optional<Millis> age;
-  (void)log.read(std::max(offset, log.start_offset()), log.end_offset(),
-                 [&](const BatchView& batch) -> Result<bool> {
-                   age = std::max(Timestamp(Millis(now_ms)) - batch.append_time, Millis(0));
-                   return false;
-                 });
-  return age;
+  const auto appended = log.append_time_at(offset);
+  if (!appended) return std::nullopt;
+  return std::max(Timestamp(Millis(now_ms)) - *appended, Millis(0));
 }
 
 }  // namespace varve::inline v0::stream

@@ -1,5 +1,7 @@
 #include "stream/partition/partition_log.hpp"
 
+#include <algorithm>
+
 #include "stream/base/context.hpp"
 #include "stream/partition/partition_space.hpp"
 #include "varve/detail/base/log_file.hpp"
@@ -41,6 +43,29 @@ Result<void> PartitionLog::read(std::int64_t begin, std::int64_t end, const Visi
     VARVE_TRY_ASSIGN(const bool more, visit(**batch));
     if (!more) return {};
   }
+}
+
+std::optional<Timestamp> PartitionLog::append_time_at(std::int64_t offset) const {
+  constexpr std::size_t remembered_max = 4;
+  offset = std::max(offset, start_offset());
+  std::unique_lock lock(mutex_);
+  const auto known =
+      std::ranges::find_if(append_times_, [offset](const auto& one) { return one.first == offset; });
+  if (known != append_times_.end()) {
+    std::rotate(known, known + 1, append_times_.end());
+    return append_times_.back().second;
+  }
+  lock.unlock();
+  std::optional<Timestamp> time;
+  (void)read(offset, end_offset(), [&](const BatchView& batch) -> Result<bool> {
+    time = batch.append_time;
+    return false;
+  });
+  if (!time) return time;
+  lock.lock();
+  if (append_times_.size() == remembered_max) append_times_.erase(append_times_.begin());
+  append_times_.emplace_back(offset, *time);
+  return time;
 }
 
 }  // namespace varve::inline v0::stream

@@ -4,8 +4,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "stream/partition/time_index.hpp"
 #include "varve/batch_view.hpp"
@@ -43,10 +46,15 @@ class VARVE_EXPORT PartitionLog {
   // returns them. After varve::Errc::corrupt, `resume` is the first offset after the damage.
   Result<void> read(std::int64_t begin, std::int64_t end, const Visitor& visit,
                     std::int64_t* resume = nullptr) const;
+  // Of the first batch from `offset` on; nullopt if it cannot be read. It remembers the last few, so
+  // that metrics do not read the oldest segment again and again.
+  std::optional<Timestamp> append_time_at(std::int64_t offset) const;
 
  private:
   const std::shared_ptr<Log> log_;
   mutable TimeIndex times_;
+  mutable std::mutex mutex_;
+  mutable std::vector<std::pair<std::int64_t, Timestamp>> append_times_;  // the last used is last
 };
 
 }  // namespace varve::inline v0::stream
