@@ -202,8 +202,8 @@ TEST_CASE("backup: DeleteRecords succeeds meanwhile, and the backup keeps its cu
   const auto remove = [&] {
     CHECK(source.ask(stream::DeleteRecords{{"t", 0}, 40}).offset == 40);
     CHECK(source.offset(stream::ListOffset::earliest).offset == 40);
-    CHECK_FALSE(
-        comes_true([&] { return !std::filesystem::exists(source.own_first_segment()); }, 300ms));
+    std::this_thread::sleep_for(300ms);  // time for a wrong deletion
+    CHECK(std::filesystem::exists(source.own_first_segment()));
   };
   source.back_up(GENERATE(BackupAction::pause, BackupAction::resume), "", remove).value();
   CHECK(source.attempts == 1);

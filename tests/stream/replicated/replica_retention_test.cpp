@@ -50,25 +50,27 @@ TEST_CASE("replica: a backup that begins during a deletion copies the rest", "[s
   group.fill(12);
   const std::size_t leader = group.leader();
   const auto partition = group.at(leader);
-  // The hold may also begin just after the deletion has found that there is none.
-  const bool is_racing = GENERATE(false, true);
-  std::optional<PartitionHold> hold;
-  if (is_racing) hold.emplace(partition);
   group.deletions.close();
-  if (is_racing) --partition->backups();
   partition->handle(DeleteRecords{.offset = 7}, [](const OffsetResult&) {});
   REQUIRE(comes_true([&] { return group.deletions.holds_any(); }));
-  if (is_racing) ++partition->backups();
-  if (!is_racing) hold.emplace(partition);
-  BackupPartition held;
-  hold->pin(partition->view(), held).value();
+  const BackupHold hold = wait_for<std::optional<BackupHold>>([&](const auto& done) {
+                            partition->hold_for_backup(1, [done](const Result<BackupHold>& begun) {
+                              done(begun ? std::optional(*begun) : std::nullopt);
+                            });
+                          }).value();
+  const BackupPartition held{.end = 12, .leader_epoch = hold.leader_epoch};
   group.deletions.open();
-  await_trimmed(group, 7);
+  REQUIRE(comes_true([&] { return partition->view().start == 7; }));
+  // The deletion may also have passed the point at which a hold stops it.
+  const bool was_late = GENERATE(false, true);
+  if (was_late) {
+    partition->end_hold(1);
+    await_trimmed(group, 7);
+  }
   const auto copy = make_memory_storage();
-  write_partition(group.context(leader), partition->view(), held, hold->deleting_below(), copy)
-      .value();
+  write_partition(group.context(leader), partition->view(), held, hold.deleting_below, copy).value();
   const Log log = Log::open(copy).value();
-  CHECK(log.start_offset() == Offset{7});
+  CHECK(log.start_offset() == Offset{was_late ? 7u : 0u});
   CHECK(log.end_offset() == Offset{12});
 }
 
