@@ -6,7 +6,10 @@
 #include "stream/rig.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/topic/topic_settings.hpp"
+#include "support/child.hpp"
+#include "support/mounts.hpp"
 #include "support/paths.hpp"
+#include "support/temp_dir.hpp"
 
 namespace varve::stream {
 namespace {
@@ -85,6 +88,24 @@ TEST_CASE("write caching: a crash without a reboot is not reported as a loss") {
   topic.rig.restart();
   CHECK(topic.rig.read() == Strings{"a", "b"});
   CHECK(topic.losses() == 0);
+}
+
+TEST_CASE("write caching: a volume's id changes with a remount, and not with a new container") {
+  const test::TempDir root;
+  test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
+    const test::Ext4 disk(root.path() / "image", root.path() / "volume");
+    if (!test::leave_mounts() || !disk.make("16M", "") || !disk.mount()) return test::cannot_mount;
+    const auto id = [&] { return open_file_volume(disk.path() / "broker").value()->boot_id(); };
+    const std::string first = id();
+    if (first.empty() || !test::leave_mounts() || id() != first) return 1;
+    if (!disk.unmount() || !disk.mount()) return 2;
+    return id() != first ? 0 : 3;
+  });
+  const int status = child.wait();
+  if (status == test::cannot_mount)
+    WARN("skipped: ext4 cannot be mounted here");
+  else
+    CHECK(status == 0);
 }
 
 TEST_CASE("write caching: an idle partition loses nothing, and caches again when it is used") {

@@ -183,6 +183,30 @@ TEST_CASE("backup: the objects of another history are not reused", "[tier]") {
   CHECK(backup.take("second") == values);
 }
 
+TEST_CASE("backup: it keeps its cut if records leave the disk for the archive", "[tier]") {
+  Site site(1);
+  site.create();
+  Strings values = site.write("first", 60);
+  site.await_trimmed();
+  site.alter(Site::tiered("-1"));
+  values = values + site.write("last", 60);
+  ArchiveBackup backup{site};
+  std::set<std::uint32_t> attempts;
+  backup.before = [&](const stream::BackupStep& step) {
+    if (step.action != stream::BackupAction::prepare || step.partition.id.topic.empty() ||
+        !attempts.insert(step.attempt).second)
+      return;
+    stream::BackupStep release = step;  // as when the hold yields
+    release.action = stream::BackupAction::release;
+    stream::answer_backup(site.broker(), stream::encode_backup(stream::BackupRequest{{release}}))
+        .value();
+    site.alter(Site::tiered());
+    REQUIRE(comes_true([&] { return site.local_start(1) > step.partition.start; }));
+  };
+  CHECK(backup.take("backup") == values);
+  CHECK(attempts.size() == 1);
+}
+
 TEST_CASE("backup: nothing is held while the archive is read", "[tier]") {
   Site site(1);
   site.create();

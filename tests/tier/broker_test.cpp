@@ -325,6 +325,7 @@ TEST_CASE("tiered topic: a broker is rebuilt from the store, which has one owner
   rig.broker.reset();
   const auto old_volume = std::exchange(rig.volume, stream::make_memory_volume());
   CHECK(error_of(rig.open()).context().find("--tier-restore") != std::string::npos);
+  rig.store->remove("alive", {}).value();  // as with release 0.3; no attempt has to watch it
   // Each attempt gets one request further.
   for (int allowed = 0; !rig.broker; ++allowed) {
     rig.store->before([left = std::make_shared<std::atomic<int>>(allowed)](auto, auto) {

@@ -108,6 +108,9 @@ TEST_CASE("claim: it is refused, and not advised, until the original has stopped
     return copy.findings(1, "store-unclaimed").at(0).remedy.find(id) != std::string::npos;
   };
   CHECK(error_of(stream::claim_store(*original.store, id)) == Errc::locked);
+  stream::BrokerOptions rebuilding;
+  rebuilding.tier = {.store = original.store, .restore = true};
+  CHECK(error_of(stream::Broker::open(stream::make_memory_volume(), rebuilding)) == Errc::locked);
   CHECK(stream::check_forced_claim(*original.store, id).has_value());
   CHECK_FALSE(is_advised());
   CHECK(copy.broker().store_claim_id() == id);
@@ -115,6 +118,8 @@ TEST_CASE("claim: it is refused, and not advised, until the original has stopped
   original.stop();
   stream::check_claim(*original.store, id).value();
   CHECK(comes_true(is_advised));
+  original.store->remove("alive", {}).value();  // release 0.3 does not show whether it runs
+  CHECK(comes_true([&] { return !is_advised(); }));
   stream::force_claim(*original.store, id).value();
   CHECK(comes_true([&] { return copy.findings(1, "store-unclaimed").empty(); }));
 }

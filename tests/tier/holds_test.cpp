@@ -70,27 +70,6 @@ TEST_CASE("holds: in an outage a retired copy yields only what was archived", "[
   CHECK(site.read() == values);
 }
 
-TEST_CASE("holds: a retired copy yields what its leader has archived since", "[tier]") {
-  Site site(3);
-  site.create(Site::tiered("-1"));
-  site.store->go_down();
-  const Strings values = site.write("before", 40);
-  site.await_end(3, 40);
-  site.nodes.stop(3);
-  site.drop_third_replica();
-  site.store->before({});
-  site.alter(Site::tiered());
-  site.await_trimmed();
-  site.stop();
-  leave_no_space(site, 3);
-  site.store->go_down();
-  site.start();
-  REQUIRE(comes_true([&] { return site.events("replica_shrunk") > 0; }));
-  const Strings left = Site::values_of(site.retired_copy(3));
-  CHECK(left.size() <= 24);
-  CHECK(std::ranges::count(left, values.back()) == 1);
-}
-
 TEST_CASE("holds: a quarantined copy is listed", "[tier]") {
   Site site(3);
   site.create();

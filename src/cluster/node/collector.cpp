@@ -214,10 +214,17 @@ void Collector::conclude(const RetiredReplica& copy, const Result<Disposal>& ver
   if (fate == Disposal::Fate::keep) done = core_.kept.keep(folder, verdict->why, copy.folder);
   if (fate == Disposal::Fate::remove) done = remove(copy);
   if (done && fate != Disposal::Fate::wait) done = core_.local.erase_retired(copy.folder);
+  // It may be the last copy, so it must not shrink after a restart either.
+  RetiredReplica judged = copy;
+  if (verdict && verdict->archive_lacks_records && may_trust_pin(copy.reason)) {
+    judged.reason = RetireReason::unarchived;
+    if (!core_.local.store_retired(judged)) judged = copy;  // the next inquiry tries again
+  }
 
   std::unique_lock lock(mutex_);
   Entry& entry = entries_.at(copy.folder);
   if (done && fate != Disposal::Fate::wait) return (void)entries_.erase(copy.folder);
+  entry.copy = judged;
   if (verdict && (fate == Disposal::Fate::keep || verdict->archive_lacks_records))
     entry.may_shrink = false;
   const Millis interval = core_.broker.options.tier.interval;

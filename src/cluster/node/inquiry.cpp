@@ -83,19 +83,17 @@ Result<DisposalEvidence::Leader> Inquiry::ask_leader(const LocalReplica& replica
                                   std::max(shared_end, start) >= stream::as_number(committed)};
 }
 
-// The other reasons mean that the copy or the archive is in doubt.
 Offset Inquiry::archived_below(const RetiredReplica& copy) const {
-  using enum RetireReason;
   const DisposalEvidence::Partition partition = describe(copy.replica);
-  if ((copy.reason != moved && copy.reason != rebuilt && copy.reason != skipped) ||
-      !partition.is_tiered || partition.was_recovered || tiering_ == nullptr)
+  if (!may_trust_pin(copy.reason) || !partition.is_tiered || partition.was_recovered ||
+      tiering_ == nullptr)
     return {};
   const auto log = open_folder_for_reading(core_.broker, copy.folder);
   if (!log) return {};
   const Offset committed = std::min(log->high_watermark(), stream::as_offset(copy.committed));
   const auto leader = ask_leader(copy.replica, *log, committed);
   if (leader && !leader->has_last_commit) return {};
-  return tiering_->archived_below(*log, leader ? leader->local_start : Offset{});
+  return tiering_->archived_below(*log);
 }
 
 // Records go from the leader to the archive, and are then deleted. Asking in that order misses none.

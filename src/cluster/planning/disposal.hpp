@@ -41,4 +41,11 @@ struct Disposal {
 // A copy goes once each of its records is deleted on request, held by the group, or archived.
 VARVE_EXPORT Disposal judge_copy(RetireReason reason, const DisposalEvidence& evidence);
 
+// Whether a copy's own record of what is archived counts. The other reasons mean that the copy or
+// the archive is in doubt.
+constexpr bool may_trust_pin(RetireReason reason) {
+  using enum RetireReason;
+  return reason == moved || reason == rebuilt || reason == skipped;
+}
+
 }  // namespace varve::inline v0::cluster

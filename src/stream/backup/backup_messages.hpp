@@ -49,6 +49,10 @@ enum class BackupAction : std::uint8_t {
   list_archived,  // the keys of some objects from `start` on as the files, and their end as the token
 };
 
+// As the name of a partition's `prepare`: the log may begin after the cut's start, if the archive has
+// the records in between. Release 0.3 ignores it.
+inline constexpr std::string_view backup_may_be_archived = "archived";
+
 struct BackupStep {
   BackupAction action = BackupAction::begin;
   BackupPartition partition{};  // without a topic, the step is for the coordinator

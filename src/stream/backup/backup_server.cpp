@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "stream/backup/broker_directory.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -25,6 +26,17 @@ bool compacts_topic(const Catalog& catalog, const TopicMetadata& topic) {
 Error archive_unavailable(const std::string& cause) {
   return {Errc::request_timed_out,
           "its archive is unavailable" + (cause.empty() ? "" : ": " + cause)};
+}
+
+// A temporary copy must not cost producers their space. The sender retries this too.
+Result<void> check_space_for_copy(const Context& context, std::uint64_t size) {
+  const std::int64_t left = context.disk->available_on_volume();
+  // They have none to lose on a full disk, which must not prevent a backup.
+  if (left <= 0 || context.disk->is_full() || std::cmp_less_equal(size, left / 2)) return {};
+  return Error(Errc::request_timed_out,
+               fmt::format("its leader needs twice {} bytes of free disk space for a temporary "
+                           "copy; free some there, see 'varve disk'",
+                           size));
 }
 
 void list_archived(const BackupStep& step, const PartitionView& view,
@@ -285,8 +297,12 @@ Result<BackupAnswer> BackupServer::prepare_partition(const BackupStep& step,
                                                      const Partition& partition,
                                                      const PartitionView& view, bool compacted) {
   auto answer = prepare(step, [&](const auto& to) -> Result<void> {
-    const std::int64_t deleting =
-        hold_of_cut(step, partition).value_or(BackupHold()).deleting_below;
+    std::int64_t deleting = hold_of_cut(step, partition).value_or(BackupHold()).deleting_below;
+    if (step.name == backup_may_be_archived && view.archive && view.start <= step.partition.start)
+      deleting = std::max(deleting, step.partition.end - 1);
+    // Sealed segments become hard links.
+    const auto segments = view.log ? view.log->core().segments() : std::vector<SegmentInfo>();
+    if (!segments.empty()) VARVE_TRY(check_space_for_copy(context_, segments.back().bytes));
     auto written = write_partition(context_, view, step.partition, deleting, to);
     // Without the hold, records after the cut may have replaced earlier ones.
     const bool has_grown = view.log && view.log->end_offset() != step.partition.end;
@@ -312,7 +328,8 @@ Result<BackupAnswer> BackupServer::prepare_archived(const BackupStep& step,
   if (!part || !part->log) return archive_unavailable(part ? "" : part.error().message());
   BackupStep for_object = step;  // the same step for another object is no repetition
   for_object.name = part->key;
-  auto answer = prepare(for_object, [&](const auto& to) {
+  auto answer = prepare(for_object, [&](const auto& to) -> Result<void> {
+    VARVE_TRY(check_space_for_copy(context_, part->log->core().metrics().bytes));
     return write_archived(context_, view, step.partition, part->log->core(), to);
   });
   if (answer) answer->chunk = part->key;

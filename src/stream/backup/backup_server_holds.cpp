@@ -48,7 +48,8 @@ void BackupServer::yield(std::uint64_t backup, const TopicPartition& id) {
   const auto hold = partition->holds().find_backup(backup);
   const std::vector<SegmentInfo> segments = log->core().segments();
   // Compaction could free nothing more than before, and would cost the backup its cut.
-  if (hold && hold->compacts && std::ranges::none_of(segments, [&](const SegmentInfo& one) {
+  if (hold && hold->only_compacts && !context_.disk->is_full() &&
+      std::ranges::none_of(segments, [&](const SegmentInfo& one) {
         return one.sealed && one.offsets.end > hold->offsets.end;
       }))
     return;

@@ -183,7 +183,9 @@ class BackupAttempt {
     if (partition.end == 0) return {};
     const std::string folder = folder_of(partition);
     LogDownload log = download_of(folder);
-    VARVE_TRY_ASSIGN(const LogPart local, log.download({BackupAction::prepare, partition}));
+    BackupStep prepare{BackupAction::prepare, partition};
+    if (archive_starts_.contains(folder)) prepare.name = backup_may_be_archived;
+    VARVE_TRY_ASSIGN(const LogPart local, log.download(prepare));
     if (archive_starts_.contains(folder)) {
       const OffsetRange archived{archive_starts_.at(folder), local.offsets.begin};
       if (options_.include_archived)

@@ -47,6 +47,8 @@ class VARVE_EXPORT DiskBudget {
   // Whether a partition's log may grow: it leaves half of the reserve to the tables.
   bool allows_growth(std::int64_t size) const { return size <= available() + reserve_ / 2; }
   std::int64_t free_on_volume() const { return volume_end_ - charged_; }
+  // As available(), for files that DiskLimits::bytes_max does not count.
+  std::int64_t available_on_volume() const { return free_on_volume() - reserve_ - promised_; }
   // Whether the volume leaves less space than DiskLimits::bytes_max does.
   bool is_limited_by_volume() const { return volume_end_ <= limit_end_; }
 

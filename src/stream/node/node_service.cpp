@@ -70,15 +70,29 @@ void NodeService::call_after(Millis delay, const std::function<void()>& task) {
   node_.context().executor.at(Clock::now() + delay, task);
 }
 
+// One listing at a time, so that callers cannot occupy the workers that sync.
 void NodeService::describe_disk(const Done<DiskReport>& done) {
-  node_.context().executor.post_flush([this, done] {
+  std::unique_lock lock(listing_mutex_);
+  awaiting_holds_.push_back(done);
+  if (std::exchange(is_listing_, true)) return;
+  lock.unlock();
+  node_.context().executor.post_flush([this] { list_holds(); });
+}
+
+void NodeService::list_holds() {
+  std::unique_lock lock(listing_mutex_);
+  while (!awaiting_holds_.empty()) {
+    const std::vector<Done<DiskReport>> waiting = std::exchange(awaiting_holds_, {});
+    lock.unlock();
     const DiskBudget& budget = *node_.context().disk;
     DiskReport report{budget.is_full()};
     if (budget.is_limited())
       report.available_bytes = report.is_full ? 0 : std::max<std::int64_t>(budget.available(), 0);
-    if (!is_closed()) report.holds = merge_holds(node_.holds());
-    done(std::move(report));
-  });
+    if (!is_closed()) (void)detail::guarded([&] { report.holds = merge_holds(node_.holds()); });
+    for (const Done<DiskReport>& done : waiting) (void)detail::guarded([&] { done(report); });
+    lock.lock();
+  }
+  is_listing_ = false;
 }
 
 BrokerCounters NodeService::counters() const {

@@ -1,8 +1,11 @@
 // NodeService: gives each request to a partition or the coordinator of its own node.
 #pragma once
 
+#include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "stream/api/service.hpp"
 #include "stream/node/broker_node.hpp"
@@ -40,7 +43,12 @@ class VARVE_EXPORT NodeService final : public DirectService {
   void dispatch(CoordinatorRequest sent) override { node_.coordinate(std::move(sent)); }
 
  private:
+  void list_holds();
+
   BrokerNode& node_;
+  std::mutex listing_mutex_;
+  std::vector<Done<DiskReport>> awaiting_holds_;  // they share the next listing
+  bool is_listing_ = false;
   FindingSource findings_{node_.context().findings,
                           [this](Findings& all) { add_node_findings(node_, all); }};
 };

@@ -21,7 +21,7 @@ void Partition::hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> d
                       now.leader_epoch,
                       {as_offset(now.local_start), as_offset(now.high_watermark)},
                       deleting_below(),
-                      settings_->compaction.has_value()};
+                      settings_->compaction && !settings_->deletes};
       if (now.log) {
         auto pin = now.log->core().pin(hold.offsets.begin);
         // Retention was faster, or the log is being reopened. The sender retries.

@@ -21,7 +21,7 @@ struct BackupHold {
   OffsetRange offsets{};  // of the log when the hold began
   // Partition::deleting_below() at that time. A replica may delete those records all the same.
   std::int64_t deleting_below = 0;
-  bool compacts = false;
+  bool only_compacts = false;  // the topic has no retention
   Clock::time_point since = Clock::now();
   std::shared_ptr<Pin> pin{};  // against retention; the last owner may wait for the disk
 };

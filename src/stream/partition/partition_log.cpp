@@ -49,8 +49,8 @@ std::optional<Timestamp> PartitionLog::append_time_at(std::int64_t offset) const
   constexpr std::size_t remembered_max = 4;
   offset = std::max(offset, start_offset());
   std::unique_lock lock(mutex_);
-  const auto known =
-      std::ranges::find_if(append_times_, [offset](const auto& one) { return one.first == offset; });
+  const auto known = std::ranges::find_if(
+      append_times_, [offset](const auto& one) { return one.first == offset; });
   if (known != append_times_.end()) {
     std::rotate(known, known + 1, append_times_.end());
     return append_times_.back().second;

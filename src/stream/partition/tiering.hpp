@@ -122,10 +122,9 @@ class Tiering {
   virtual bool was_tiered(Log& log) const = 0;
 
   // For a copy of a replica, without the store: the offset below which local retention has been
-  // allowed to delete records, here or on the leader, whose log begins at `leader_start`. It is 0 if
-  // the cluster may have been restored since the copy was in use, because a restore does not bring
-  // deleted objects back. Waits for the disk only.
-  virtual Offset archived_below(const Log& log, Offset leader_start) const = 0;
+  // allowed to delete its records. It is 0 if the cluster may have been restored since the copy was
+  // in use, because a restore does not bring deleted objects back. Waits for the disk only.
+  virtual Offset archived_below(const Log& log) const = 0;
 
   // The next four members wait for the store.
 

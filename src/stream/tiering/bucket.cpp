@@ -205,6 +205,10 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
   if (sign.has_value() && std::exchange(watched_, *sign) != *sign) watched_since_ = Clock::now();
   if (!sign.has_value() || (*sign && asked < watched_since_ + (*sign)->silence()))
     return "nothing in a rehearsal; the original may be running, and needs its store";
+  if (owner && !*sign) {
+    return "nothing in a rehearsal; the original has a release that does not show whether it runs. "
+           "If this copy replaces it, stop it and follow 'Claim the store' in the manual";
+  }
   return fmt::format(
       "the original shows no sign of life; only if this copy replaces it for good, run 'varve "
       "archive claim {} {}{}'",
@@ -212,13 +216,14 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
 }
 
 // One writer is enough, so a node writes only if no other has since it last looked.
-Result<void> Bucket::show_life() {
-  const std::stop_token stop = context_.stop.get_token();
+Result<void> Bucket::show_life(const std::stop_token& stop) {
   const auto found = SignOfLife::read(store_, stop).value_or(std::nullopt);
   if (found && shown_ && std::exchange(shown_, found) != found) return {};
-  shown_ = {static_cast<std::int64_t>(detail::random_bits(nullptr)),
-            SignOfLife::period_for(context_.broker.options.tier.interval)};
-  return shown_->write(store_, stop);
+  const SignOfLife next{static_cast<std::int64_t>(detail::random_bits(nullptr)),
+                        SignOfLife::period_for(context_.broker.options.tier.interval)};
+  VARVE_TRY(next.write(store_, stop));
+  shown_ = next;
+  return {};
 }
 
 // Every step can be repeated after a crash. The store's owner changes last.
@@ -235,6 +240,13 @@ Result<void> Bucket::take_over(const std::optional<StoreOwner>& previous, Table&
     return wrong_store(store_.describe() + " holds no broker to rebuild; check the URL");
   const std::int64_t rebuilds = previous ? previous->rebuilds + 1 : 0;
   if (previous) {
+    VARVE_TRY_ASSIGN(const bool is_alive, is_owner_alive(store_));
+    if (is_alive) {
+      return Error(varve::Errc::locked,
+                   fmt::format("the owner of {} is running, and a rebuilt broker would delete its "
+                               "records; stop it first, or rehearse with a copy of the objects",
+                               store_.describe()));
+    }
     VARVE_TRY(restore_topics());
     // A reused producer id could be mistaken for that of an aborted transaction in the archive.
     VARVE_TRY(ProducerIds::start_at(metadata, rebuilds << 40));

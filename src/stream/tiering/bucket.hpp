@@ -36,7 +36,7 @@ class Bucket {
   Result<std::string> check_owner(bool stores_binding);
 
   // While the broker owns the store, call it once in each SignOfLife::period.
-  Result<void> show_life();
+  Result<void> show_life(const std::stop_token& stop);
 
   // Stores the descriptions of tiered topics that have changed, also after one is refused.
   Result<void> describe_topics(const std::vector<TopicPtr>& topics);

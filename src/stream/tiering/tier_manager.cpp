@@ -104,11 +104,11 @@ class TierManager final : public Tiering {
     return link.has_value() && link->has_value();
   }
 
-  Offset archived_below(const Log& log, Offset leader_start) const override {
+  Offset archived_below(const Log& log) const override {
     const auto link = read_link(log).value_or(std::nullopt);
     if (!has_restores_ || !link || !link->history || link->history == ArchiveLink::lost) return {};
     if (!is_link_confirmed(log, context_.restore_token())) return {};
-    return std::max(link->verified, leader_start);
+    return link->verified;
   }
 
   Result<ArchiveEvidence> check_copy(const std::string& folder, const Log& log,
@@ -223,12 +223,22 @@ class TierManager final : public Tiering {
         if (context_.stop.stop_requested()) return;
         const Millis period = SignOfLife::period_for(context_.broker.options.tier.interval);
         if (!context_.owns_store) return schedule_life(period / 10);
-        // The tasks report other failures.
-        (void)detail::guarded(
-            [this] { context_.refusals.note(life_refusal_, bucket_.show_life()); });
-        schedule_life(period);
+        const Clock::time_point next = Clock::now() + period;
+        (void)detail::guarded([&] { show_life(next); });
+        schedule_life(std::max(std::chrono::floor<Millis>(next - Clock::now()), Millis(0)));
       });
     });
+  }
+
+  // A request that hangs must not make this owner look stopped.
+  void show_life(Clock::time_point deadline) {
+    std::stop_source stop;
+    const Task cancel = [stop]() mutable { stop.request_stop(); };
+    const std::stop_callback on_close(context_.stop.get_token(), cancel);
+    const Executor::Timer timer = life_.at(deadline, cancel);
+    // The tasks report other failures.
+    context_.refusals.note(life_refusal_, bucket_.show_life(stop.get_token()));
+    life_.cancel(timer);
   }
 
   // Apart from the round, which waits for the store.
@@ -254,7 +264,11 @@ class TierManager final : public Tiering {
 
   // Returns whether this broker may change the store.
   Result<bool> check_owner(bool stores_binding) {
-    VARVE_TRY_ASSIGN(const std::string claim, bucket_.check_owner(stores_binding));
+    const auto checked = bucket_.check_owner(stores_binding);
+    // The store is another broker's now.
+    if (!checked && checked.error() == varve::Errc::invalid_argument) context_.owns_store = false;
+    if (!checked) return checked.error();
+    const std::string& claim = *checked;
     context_.owns_store = claim.empty();
     {
       const std::lock_guard lock(mutex_);

@@ -68,6 +68,8 @@ Result<void> TieredPartition::load_start(const Log& log, const ArchiveLink& link
   const std::lock_guard lock(start_mutex_);
   const auto stored = context_.metadata->get(archive_start_key(folder_));
   std::int64_t start = as_number(log.start_offset());
+  // A backup keeps deleted records in the log.
+  if (const auto partition = partition_.lock()) start = std::max(start, partition->deleted_below());
   if (stored) {
     WireReader in = WireReader::versioned(*stored);
     const std::int64_t old = in.i64();
@@ -178,8 +180,12 @@ void TieredPartition::list_holds(const PartitionView& view, const std::string& t
   };
   if (const std::int64_t size = segment_bytes(sealed, archived); size > 0)
     all.push_back({HoldKind::pending_upload, {}, topic, size, age_from(archived)});
-  const auto yield = [self = shared_from_this(), held = view.log, archived](std::int64_t wanted) {
-    return self->free_archived(held->core(), archived, wanted);
+  // What another hold keeps frees nothing.
+  std::int64_t unheld = std::min(as_number(archived), view.stable);
+  if (const auto partition = partition_.lock())
+    unheld = partition->holds().first_for_backups(partition->first_held(unheld));
+  const auto yield = [self = shared_from_this(), held = view.log, unheld](std::int64_t wanted) {
+    return self->free_archived(held->core(), as_offset(unheld), wanted);
   };
   if (const std::int64_t size = segment_bytes(sealed, {}, archived); size > 0)
     all.push_back({HoldKind::archived, {}, topic, size, age_from({}), yield});

@@ -68,7 +68,8 @@ TEST_CASE("replica: a backup that begins during a deletion copies the rest", "[s
     await_trimmed(group, 7);
   }
   const auto copy = make_memory_storage();
-  write_partition(group.context(leader), partition->view(), held, hold.deleting_below, copy).value();
+  write_partition(group.context(leader), partition->view(), held, hold.deleting_below, copy)
+      .value();
   const Log log = Log::open(copy).value();
   CHECK(log.start_offset() == Offset{was_late ? 7u : 0u});
   CHECK(log.end_offset() == Offset{12});
