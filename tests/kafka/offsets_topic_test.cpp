@@ -28,6 +28,10 @@ TEST_CASE("kafka offsets topic: it can be read by name, but is neither listed no
   CHECK(records_of(fetched).find("\0\1\0\1g\0\1x\0\0\0\1"s) != std::string::npos);
   CHECK(records_of(fetched).find("\0\3\0\0\0\0\0\0\0\7\0\0\0\5\0\1m"s) != std::string::npos);
 
+  CHECK(fetched.topics[0].partitions[0].high_watermark < std::int64_t{1} << 53);
+  const wire::OffsetCommitRequest own{.group = "monitor", .topics = {{name, {{0, 7}, {1, 7}}}}};
+  CHECK(errors_of(client.call(own)) == std::vector{0, 3});
+
   client.call(produce_of(batch_of("v")));
   fetch.topics.push_back(fetch_of(0).topics[0]);
   const auto both = client.call(fetch, 12);

@@ -18,6 +18,11 @@ void commit_offsets(Call& call, stream::CommitOffsets commit, Code refused,
   std::vector<Code*> errors;
   for_each_partition(topics, answers, topic_check(call, Operation::read, refused),
                      [&](const std::string& topic, Partition& partition, auto& answer) {
+                       // Readers commit by default, and stop at an error. A stored position
+                       // would be a new record for them to read and commit.
+                       if (partition.index == 0 && commit.transactional_id.empty() &&
+                           is_offsets_topic(call, topic))
+                         return;
                        commit.offsets.push_back({{topic, partition.index},
                                                  partition.offset,
                                                  partition.leader_epoch,

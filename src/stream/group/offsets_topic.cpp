@@ -8,7 +8,9 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr int offsets_generation_shift = 36;
+// Offsets stay below 2^53, so that they are exact as the doubles of JavaScript.
+constexpr int offsets_generation_shift = 27;
+constexpr std::int64_t offsets_clock_minutes_max = (std::int64_t{1} << 26) / 8 * 7;  // in 2081
 
 // The stored one covers a wrong clock, and the clock covers a restore.
 std::int64_t next_offsets_generation(const std::optional<std::string>& stored,
@@ -16,7 +18,7 @@ std::int64_t next_offsets_generation(const std::optional<std::string>& stored,
   constexpr std::int64_t most = (INT64_MAX >> offsets_generation_shift) - 1;
   const std::int64_t previous = stored ? WireReader::versioned(*stored).i64() : 0;
   return std::max(std::clamp<std::int64_t>(previous, 0, most) + 1,
-                  std::min(now_ms / 60'000, most / 2));
+                  std::min(now_ms / 60'000, offsets_clock_minutes_max));
 }
 
 }  // namespace
