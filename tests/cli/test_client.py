@@ -85,6 +85,17 @@ class SingleNode(CommandTest):
         [configs] = self.column("topic describe three", "configs")
         self.assertEqual(configs["message.timestamp.type"], "LogAppendTime")
 
+    def test_concurrent_changes_of_different_settings_are_all_kept(self):
+        wanted = {"retention.ms": "86400000", "retention.bytes": "123456789",
+                  "segment.ms": "7200000", "delete.retention.ms": "3600000",
+                  "max.message.bytes": "54321", "min.compaction.lag.ms": "1000"}
+        self.varve("topic create shared --config message.timestamp.type=LogAppendTime")
+        changes = [f"--config {key}={value}" for key, value in wanted.items()]
+        with ThreadPoolExecutor(len(changes) + 1) as pool:
+            list(pool.map(lambda flags: self.varve("topic alter shared " + flags),
+                          [*changes, "--reset message.timestamp.type"]))
+        wait_until(lambda: self.column("topic describe shared", "configs") == [wanted], "all")
+
     def test_a_terminal_is_told_of_a_default_of_one_copy(self):
         screen, terminal = os.openpty()
         self.addCleanup(os.close, screen)
@@ -314,6 +325,14 @@ class Causes(CommandTest):
         server = self.enterContext(Server(*arguments))
         self.address = server.address
         return server
+
+    def test_a_quota_slows_a_transfer_beyond_the_timeout(self):
+        self.serve()
+        self.varve("topic create slow --partitions 2")
+        self.varve("quota set --principal * --producer-byte-rate 400KB --consumer-byte-rate 400KB")
+        sent = self.varve("produce slow --timeout 2s", ("x" * 999 + "\n") * 2500)
+        self.assertEqual(len(sent.stdout.splitlines()), 2500)
+        self.assertEqual(len(self.varve("consume slow --timeout 2s").stdout.splitlines()), 2500)
 
     def test_password_and_tls_files_in_utf16(self):
         self.serve()

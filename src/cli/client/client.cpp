@@ -154,6 +154,12 @@ Result<void> Client::create_handle() {
   rd_kafka_conf_set_error_cb(conf.get(), [](rd_kafka_t*, int code, const char* reason, void* self) {
     static_cast<Client*>(self)->note_error(code, reason);
   });
+  rd_kafka_conf_set_throttle_cb(conf.get(), [](rd_kafka_t*, const char*, std::int32_t, int pause_ms,
+                                               void* self) {
+    auto& until = static_cast<Client*>(self)->throttled_until_;
+    if (pause_ms <= 0) return;
+    until = std::max(until, std::chrono::steady_clock::now() + std::chrono::milliseconds(pause_ms));
+  });
   if (settings_.on_delivery)
     rd_kafka_conf_set_dr_msg_cb(conf.get(),
                                 [](rd_kafka_t*, const rd_kafka_message_t* message, void* self) {

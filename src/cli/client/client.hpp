@@ -91,6 +91,8 @@ class Client {
 
   // True once after all connections were lost.
   bool take_disconnected();
+  // The end of the pauses that brokers have announced for a quota. They are no lack of progress.
+  std::chrono::steady_clock::time_point throttled_until() const { return throttled_until_; }
 
   // Sends the admin request that `send` makes, and waits for its result. `what` starts errors.
   using Send = std::function<void(rd_kafka_AdminOptions_t*, rd_kafka_queue_t*)>;
@@ -130,6 +132,7 @@ class Client {
   // Requests that fail together share one diagnosis.
   mutable std::string diagnosis_;
   mutable std::chrono::steady_clock::time_point diagnosis_expires_;
+  std::chrono::steady_clock::time_point throttled_until_;
   bool login_failed_ = false;
   bool disconnected_ = false;
   Owned<rd_kafka_t, rd_kafka_destroy> handle_;

@@ -377,7 +377,7 @@ Result<void> TopicReader::between_records(bool idle) {
   if (!request_.follow) {
     // A rebalance waits for members that have died, up to their session timeout.
     const std::chrono::milliseconds limit(client_->timeout_ms() + (assigned_ ? 0 : 60'000));
-    if (now - last_event_ > limit)
+    if (now - std::max(last_event_, client_->throttled_until()) > limit)
       return client_->failure(assigned_ ? "cannot read to the end" : "cannot join the group",
                               RD_KAFKA_RESP_ERR__TIMED_OUT, nullptr, stalled_partitions());
   } else if (client_->take_disconnected() && !std::exchange(warned_disconnected_, true)) {

@@ -1,6 +1,7 @@
 // varve produce: sends standard input to a topic, and prints where each record was stored.
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <deque>
 
 #include <fmt/format.h>
@@ -67,9 +68,12 @@ class TopicWriter {
   Exit run(const Connection& connection);
 
  private:
+  using Steady = std::chrono::steady_clock;
+
   // A record that was sent and whose line of output is not printed yet.
   struct Sent {
     std::uint64_t line = 0;
+    Steady::time_point at{};
     std::optional<std::string> outcome{};
   };
 
@@ -78,6 +82,8 @@ class TopicWriter {
   Result<void> send(const InputRecord& input);
   void on_delivery(const rd_kafka_message_t& message);
   void print_delivered(int timeout_ms);
+  void give_up() const;
+  bool is_behind() const;
   Error error_in_line(std::uint64_t line, rd_kafka_resp_err_t code,
                       std::int32_t partition = -1) const;
 
@@ -86,6 +92,7 @@ class TopicWriter {
   Output output_;
   std::vector<Header> headers_;
   std::deque<Sent> sent_;  // in input order; librdkafka holds pointers to the elements
+  Steady::time_point progress_at_;
   std::optional<Error> failure_;
   std::uint64_t failures_ = 0;
   std::unique_ptr<Client> client_;
@@ -100,7 +107,7 @@ Result<void> TopicWriter::connect(const Connection& connection) {
       {{"allow.auto.create.topics", "true"},
        {"partitioner", "murmur2_random"},  // as the Java client and varve::stream
        {"linger.ms", "2"},
-       {"message.timeout.ms", std::to_string(connection.timeout.count())},
+       {"message.timeout.ms", "0"},  // see print_delivered()
        {"message.max.bytes", std::to_string(std::min(limit + 1'000'000, largest))},
        {"queue.buffering.max.kbytes", std::to_string(limit / 1024 + 32'768)}});
   if (request_.ack == Ack::os)
@@ -145,7 +152,9 @@ Result<void> TopicWriter::send(const InputRecord& input) {
   for (const Header& header : record.headers)
     rd_kafka_header_add(headers.get(), header.name.data(), static_cast<ssize_t>(header.name.size()),
                         data(header.value), static_cast<ssize_t>(size(header.value)));
-  void* const slot = &sent_.emplace_back(Sent{input.line});
+  const Steady::time_point now = Steady::now();
+  if (sent_.empty()) progress_at_ = now;
+  void* const slot = &sent_.emplace_back(Sent{input.line, now});
   for (;;) {
     // The RD_KAFKA_V_* macros use C casts and statement expressions.
     const rd_kafka_resp_err_t code = rd_kafka_producev(
@@ -170,27 +179,46 @@ void TopicWriter::on_delivery(const rd_kafka_message_t& message) {
   Sent& sent = *static_cast<Sent*>(message._private);
   if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
     sent.outcome = fmt::format("{}\t{}", message.partition, message.offset);
+    progress_at_ = Steady::now();
     return;
   }
   sent.outcome = "-\t-";
   ++failures_;
-  if (!failure_) failure_ = error_in_line(sent.line, message.err, message.partition);
+  const bool gave_up = message.err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
+                       message.err == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
+  if (!failure_)
+    failure_ = error_in_line(sent.line, gave_up ? RD_KAFKA_RESP_ERR__MSG_TIMED_OUT : message.err,
+                             message.partition);
 }
 
+// Fails the records that are not acknowledged yet.
+void TopicWriter::give_up() const {
+  rd_kafka_purge(client_->handle(), RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+}
+
+// Whether input must wait for the oldest record. If its partition has stalled, the others then come
+// to rest too, so that their progress does not hide the stall.
+bool TopicWriter::is_behind() const {
+  constexpr std::size_t unprinted_max = 500'000;
+  return sent_.size() > unprinted_max ||
+         (!sent_.empty() && Steady::now() - sent_.front().at > client_->connection().timeout / 4);
+}
+
+// A record may wait for any time while others are acknowledged.
 void TopicWriter::print_delivered(int timeout_ms) {
   rd_kafka_poll(client_->handle(), timeout_ms);
+  const Steady::duration idle = Steady::now() - std::max(progress_at_, client_->throttled_until());
   for (; !sent_.empty() && sent_.front().outcome; sent_.pop_front())
     output_.line(*sent_.front().outcome);
+  if (!sent_.empty() && idle > client_->connection().timeout) give_up();
   if (!output_.flush() && !failure_ && !output_.error())
     failure_ = broker_error(
         "standard output was closed; to discard the offsets, redirect them to /dev/null");
 }
 
 Result<void> TopicWriter::send_input(const StopSignals& stop) {
-  // One partition that stalls must not let the outcomes of the others pile up.
-  constexpr std::size_t unprinted_max = 500'000;
   for (bool more = true; more && !failure_ && !output_.error();) {
-    if (sent_.size() > unprinted_max && !stop.requested()) {
+    if (is_behind() && !stop.requested()) {
       print_delivered(10);
       continue;
     }
@@ -213,7 +241,10 @@ Exit TopicWriter::run(const Connection& connection) {
     return fail_request(connected.error());
   const StopSignals stop;
   const Result<void> read = send_input(stop);
-  while (!sent_.empty()) print_delivered(100);  // message.timeout.ms ends this
+  for (Steady::time_point wanted_at = Steady::now(); !sent_.empty(); print_delivered(100)) {
+    if (!stop.requested()) wanted_at = Steady::now();
+    if (Steady::now() - wanted_at > connection.timeout) give_up();
+  }
   Exit exit = Exit::ok;
   if (failure_) exit = fail_request(*failure_);
   if (failures_ > 1)

@@ -281,28 +281,29 @@ Result<void> describe_topics(const Client& client, const TopicRequest& request, 
   return {};
 }
 
-// AlterConfigs replaces all settings of a topic, so this sends the unchanged ones too.
 Result<void> alter_configs(const Client& client, const TopicRequest& request) {
   const std::string what = fmt::format("cannot change the settings of topic '{}'", request.name);
   Result<DescribedConfigs> current = configs_of(client, request.name);
   if (!current) return current.error();
+  std::set<std::string> resets;
   for (const std::string& key : request.resets) {
     if (!current->all.contains(normalized(key)))
       return kafka_error(what, RD_KAFKA_RESP_ERR_INVALID_CONFIG,
                          fmt::format("--reset: unknown setting '{}'", key).c_str());
     current->own.erase(normalized(key));
+    resets.insert(normalized(key));
   }
   const Result<KafkaMetadata> metadata = client.topic(request.name);
   if (!metadata.has_value()) return metadata.error();
-  TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics));
-  configs.merge(current->own);
+  const TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics));
   TopicConfigs effective = configs;
+  effective.merge(current->own);
   effective.merge(current->inherited);
   announce_changes(request.dry_run, request.name, current->all, effective);
   announce_deletions(request.dry_run, current->all, effective);
   if (!request.dry_run && is_compacted(effective) && !is_compacted(current->all))
     VARVE_CLI_TRY(confirm_if_typed("Compact the topic, and delete its records without a key?"));
-  return replace_configs(client, request.name, configs, what, request.dry_run);
+  return change_configs(client, request.name, configs, resets, what, request.dry_run);
 }
 
 Result<void> add_partitions(const Client& client, const std::string& name, std::size_t total,

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "cli/parse.hpp"
+#include "kafka/wire/topics.hpp"
 #include "report.hpp"
+#include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
@@ -76,20 +78,27 @@ Result<DescribedConfigs> configs_of(const Client& client, const std::string& nam
   return configs;
 }
 
-Result<void> replace_configs(const Client& client, const std::string& name,
-                             const TopicConfigs& configs, const std::string& what, bool dry_run) {
-  const ConfigResource resource(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
-  for (const auto& [key, value] : configs)
-    if (rd_kafka_ConfigResource_set_config(resource.get(), key.c_str(), value.c_str()) !=
-        RD_KAFKA_RESP_ERR_NO_ERROR)
-      return Error(Errc::invalid_argument, "--config: the KEY of KEY=VALUE is empty");
-  const auto event = client.request(what, [&](auto* options, auto* queue) {
-    auto* one = resource.get();
-    set_validate_only(options, dry_run);
-    rd_kafka_AlterConfigs(client.handle(), &one, 1, options, queue);
-  });
-  if (!event.has_value()) return event.error();
-  return resource_outcome(span_of(rd_kafka_AlterConfigs_result_resources, event->get()), what);
+// librdkafka 2.0 has only AlterConfigs, which replaces all settings.
+Result<void> change_configs(const Client& client, const std::string& name,
+                            const TopicConfigs& configs, const std::set<std::string>& resets,
+                            const std::string& what, bool dry_run) {
+  constexpr wire::Int8 set_operation = 0;
+  constexpr wire::Int8 delete_operation = 1;
+  if (configs.contains(""))
+    return Error(Errc::invalid_argument, "--config: the KEY of KEY=VALUE is empty");
+  wire::IncrementalAlterConfigsRequest request;
+  request.validate_only = dry_run;
+  request.resources.push_back({static_cast<wire::Int8>(RD_KAFKA_RESOURCE_TOPIC), name});
+  auto& changes = request.resources.back().configs;
+  for (const auto& [key, value] : configs) changes.push_back({key, set_operation, value});
+  for (const std::string& key : resets)
+    if (!configs.contains(key)) changes.push_back({key, delete_operation});
+  const auto node = WireClient::connect(client.connection());
+  if (!node.has_value()) return node.error();
+  const auto response = (*node)->call(std::move(request), 1);
+  if (!response) return response.error();
+  if (response->resources.size() != 1) return invalid_response();
+  return check_outcome(response->resources.front(), what);
 }
 
 }  // namespace varve::cli

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "client.hpp"
@@ -21,8 +22,10 @@ Result<void> set_config(TopicConfigs& configs, const std::string& key, const std
 
 Result<DescribedConfigs> configs_of(const Client& client, const std::string& name);
 
-// Settings that are not in `configs` return to their defaults. `what` starts errors.
-Result<void> replace_configs(const Client& client, const std::string& name,
-                             const TopicConfigs& configs, const std::string& what, bool dry_run);
+// Sets `configs` and returns `resets` to their defaults, in one atomic change that leaves the other
+// settings alone. `what` starts errors.
+Result<void> change_configs(const Client& client, const std::string& name,
+                            const TopicConfigs& configs, const std::set<std::string>& resets,
+                            const std::string& what, bool dry_run);
 
 }  // namespace varve::cli
