@@ -23,9 +23,10 @@ using DeclaredTopics = std::map<std::string, DeclaredTopic>;
 VARVE_EXPORT Result<void> check_declared_topics(const DeclaredTopics& topics,
                                                 const BrokerOptions& options, bool in_cluster);
 
-// Until create_declared_topics() succeeds, this node fails its readiness probes, and clients must
-// retry what would create a topic with the defaults.
-VARVE_EXPORT void expect_declared_topics(Broker& broker);
+// Call it before any client uses the broker. From then on, these topics get their declaration
+// whenever they are created through this node. Until create_declared_topics() succeeds, the node
+// fails its readiness probes, and clients must retry what would create a topic on first use.
+VARVE_EXPORT void expect_declared_topics(Broker& broker, const DeclaredTopics& topics);
 
 // Adds the missing topics and partitions, and logs other differences. It blocks. In a cluster, call
 // it again after an error that is_retriable().

@@ -127,6 +127,21 @@ void report_missing_copies(const Client& client, const TopicRequest& request, Re
   complain("warning: " + notice);
 }
 
+// A broker puts its declaration of a topic first.
+void report_overridden_configs(const Client& client, const std::string& name,
+                               const TopicConfigs& asked, Report& report) {
+  if (asked.empty()) return;
+  const Result<DescribedConfigs> actual = configs_of(client, name);
+  if (!actual) return;
+  report.flush();
+  for (const auto& [key, value] : actual->own)
+    if (asked.contains(key) && asked.at(key) != value)
+      complain(
+          fmt::format("warning: topic '{}' has {}={} instead of {}; see topics.declared of "
+                      "the broker",
+                      name, key, value, asked.at(key)));
+}
+
 Result<void> create_topic(const Client& client, const TopicRequest& request, Report& report) {
   const std::string what = fmt::format("cannot create topic '{}'", request.name);
   const auto or_default = [](std::optional<std::uint64_t> count) {
@@ -163,7 +178,9 @@ Result<void> create_topic(const Client& client, const TopicRequest& request, Rep
   }
   report.item({{"topic", json_of(request.name)}, {"created", *created}},
               *created ? "created topic " + request.name : "topic " + request.name + " exists");
-  if (*created) report_missing_copies(client, request, report);
+  if (!*created) return {};
+  report_missing_copies(client, request, report);
+  report_overridden_configs(client, request.name, configs, report);
   return {};
 }
 

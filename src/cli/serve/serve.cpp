@@ -121,7 +121,7 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   const bool in_cluster = configuration.cluster.is_on();
   auto security = configuration.security.open(broker, configuration.broker.logger);
   if (!security) return security.error();
-  if (!configuration.topics.empty()) stream::expect_declared_topics(broker);
+  if (!configuration.topics.empty()) stream::expect_declared_topics(broker, configuration.topics);
   if (!in_cluster) {
     if (auto done = configuration.security.initialize(*security->access, logger); !done)
       return done;

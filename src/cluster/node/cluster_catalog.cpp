@@ -25,6 +25,7 @@ void ClusterCatalog::create_topic(stream::CreateTopicRequest request,
                                   Done<stream::TopicResult> done) {
   if (Status status = stream::check_topic_name(request.name); !status.ok())
     return done({std::move(status)});
+  apply_declaration(request);
   const auto use = [this, request, done = std::move(done)](const Response<Outcome>& response) {
     if (!response.status.ok()) return done({response.status});
     if (!request.validate_only) {

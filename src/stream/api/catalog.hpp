@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "stream/api/cluster.hpp"
@@ -76,6 +77,9 @@ class VARVE_EXPORT Catalog {
     add_partitions(request.topic, request.total, request.validate_only, done);
   }
 
+  // Topics that get these counts and settings whenever they are created through this node. Call it
+  // before any client uses the catalog.
+  void declare(std::vector<CreateTopicRequest> topics) { declared_ = std::move(topics); }
   // While it is set, this node is not ready and creates no topic on first use.
   void set_declaring(bool declaring) noexcept { declaring_ = declaring; }
   bool is_declaring() const noexcept { return declaring_; }
@@ -94,12 +98,17 @@ class VARVE_EXPORT Catalog {
   virtual void write_values(std::string space, std::vector<KeyValue> changes,
                             Done<Status> done) = 0;
 
+ protected:
+  // For create_topic(). Logs what it overrides.
+  void apply_declaration(CreateTopicRequest& request) const;
+
  private:
   // These read the metadata table.
   virtual std::optional<std::string> get(std::string_view key) const = 0;
   virtual std::vector<KeyValue> scan(std::string_view prefix) const = 0;
 
   const BrokerOptions& options_;
+  std::vector<CreateTopicRequest> declared_;
   std::atomic<bool> declaring_{false};
 };
 

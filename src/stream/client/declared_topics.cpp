@@ -15,12 +15,15 @@ TopicConfig declared_config(const DeclaredTopic& topic) {
   return {topic.settings.begin(), topic.settings.end()};
 }
 
+CreateTopicRequest declared_request(const std::string& name, const DeclaredTopic& topic) {
+  return {name, topic.partitions, declared_config(topic), false, topic.replicas};
+}
+
 Status add_what_is_declared(Catalog& catalog, const std::string& name,
                             const DeclaredTopic& wanted) {
   const TopicPtr existing = catalog.topic(name);
   if (!existing) {
-    const CreateTopicRequest request{name, wanted.partitions, declared_config(wanted), false,
-                                     wanted.replicas};
+    const CreateTopicRequest request = declared_request(name, wanted);
     return wait_for<TopicResult>([&](auto done) { catalog.create_topic(request, std::move(done)); })
         .status;
   }
@@ -72,7 +75,14 @@ Result<void> check_declared_topics(const DeclaredTopics& topics, const BrokerOpt
   return {};
 }
 
-void expect_declared_topics(Broker& broker) { broker.service()->catalog().set_declaring(true); }
+void expect_declared_topics(Broker& broker, const DeclaredTopics& topics) {
+  std::vector<CreateTopicRequest> requests;
+  requests.reserve(topics.size());
+  for (const auto& [name, topic] : topics) requests.push_back(declared_request(name, topic));
+  Catalog& catalog = broker.service()->catalog();
+  catalog.declare(std::move(requests));
+  catalog.set_declaring(true);
+}
 
 Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics) {
   Catalog& catalog = broker.service()->catalog();

@@ -214,6 +214,7 @@ Status LocalCatalog::check_growth(std::int32_t total, std::size_t existing) cons
 void LocalCatalog::create_topic(CreateTopicRequest request, Done<TopicResult> done) {
   if (Status status = check_topic_name(request.name); !status.ok())
     return done({std::move(status)});
+  apply_declaration(request);
   if (request.partitions == -1)
     request.partitions = static_cast<std::int32_t>(context_.options.default_partitions);
   strand_.post([this, request = std::move(request), done = std::move(done)] {

@@ -1,10 +1,12 @@
 #include "stream/api/catalog.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "stream/topic/broker_settings.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_rules.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -23,6 +25,35 @@ void Catalog::resolve_topic(const std::string& name, bool create, Done<TopicResu
     if (result.status.code != Errc::topic_already_exists) return done(std::move(result));
     resolve_topic(name, false, done);
   });
+}
+
+// As at a start, the declared number of partitions is a minimum.
+void Catalog::apply_declaration(CreateTopicRequest& request) const {
+  const auto declared = std::ranges::find(declared_, request.name, &CreateTopicRequest::name);
+  if (declared == declared_.end()) return;
+  const auto note = [&](std::string_view setting, const std::string& kept,
+                        const std::string& asked) {
+    const auto& logger = options_.logger;
+    if (request.validate_only || !logger || logger->level() > LogLevel::warn) return;
+    const LogField fields[] = {
+        {"topic", request.name}, {"setting", setting}, {"declared", kept}, {"requested", asked}};
+    detail::guarded([&] { logger->log({LogLevel::warn, "declared_topic_enforced", fields}); });
+  };
+  const auto set_count = [&](std::string_view setting, std::int32_t& count, std::int32_t kept) {
+    if (kept <= 0 || count == kept) return;
+    if (count > 0) note(setting, std::to_string(kept), std::to_string(count));
+    count = kept;
+    request.assignments.clear();
+  };
+  if (!request.assignments.empty() && declared->replicas > 0)
+    request.replicas = static_cast<std::int32_t>(request.assignments.front().size());
+  if (request.partitions < declared->partitions)
+    set_count("partitions", request.partitions, declared->partitions);
+  set_count("replicas", request.replicas, declared->replicas);
+  for (const auto& [name, value] : declared->config) {
+    std::string& actual = request.config.try_emplace(name, value).first->second;
+    if (actual != value) note(name, value, std::exchange(actual, value));
+  }
 }
 
 std::vector<ConfigEntry> Catalog::describe_config(const TopicMetadata& topic) const {

@@ -3,7 +3,7 @@
 import unittest
 
 from common import make_admin, make_producer, read_all, results, send, values_of
-from confluent_kafka.admin import ConfigResource
+from confluent_kafka.admin import ConfigResource, NewTopic
 from varve_server import TIMEOUT, Server
 
 
@@ -23,6 +23,26 @@ class DeclaredTopics(unittest.TestCase):
             self.assertEqual(values_of(read_all(server.address, "a")), [b"v"])
             self.assertEqual([one["setting"] for one in server.events("declared_topic_differs")],
                              ["partitions", "retention.ms"])
+
+    def test_a_deleted_one_returns_with_its_declaration(self):
+        with Server(arguments=["--topic", "a:2:retention.ms=7d"]) as server:
+            admin = make_admin(server.address)
+
+            def described():
+                [settings] = results(admin.describe_configs([ConfigResource("topic", "a")]))
+                return (len(admin.list_topics(timeout=TIMEOUT).topics["a"].partitions),
+                        settings["retention.ms"].value, settings["retention.bytes"].value)
+
+            results(admin.delete_topics(["a"]))
+            self.assertEqual(send(make_producer(server.address), "a", [b"v"]), [])
+            self.assertEqual(described(), (2, "604800000", "-1"))
+            for asked, kept in ((1, 2), (3, 3)):
+                results(admin.delete_topics(["a"]))
+                config = {"retention.ms": "1", "retention.bytes": "123456789"}
+                results(admin.create_topics([NewTopic("a", asked, 1, config=config)]))
+                self.assertEqual(described(), (kept, "604800000", "123456789"))
+            self.assertEqual([one["setting"] for one in server.events("declared_topic_enforced")],
+                             ["partitions", "retention.ms", "retention.ms"])
 
 
 if __name__ == "__main__":
