@@ -1,5 +1,6 @@
 #include "auth/audit.hpp"
 
+#include <functional>
 #include <type_traits>
 #include <utility>
 
@@ -7,6 +8,9 @@
 #include "auth/session_token.hpp"
 #include "stream/api/audit_event.hpp"
 #include "stream/client/open_transactions.hpp"
+#include "stream/client/queue_changes.hpp"
+#include "stream/client/queue_resend.hpp"
+#include "stream/share/group_settings.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::auth {
@@ -34,6 +38,21 @@ std::string change_details(const stream::ConfigChange& change) {
   if (change.op == stream::ConfigOp::remove) return "-" + change.name;
   if (change.op == stream::ConfigOp::set) return change.name + "=" + change.value;
   return change.name + (change.op == stream::ConfigOp::append ? "+=" : "-=") + change.value;
+}
+
+std::string config_details(const std::vector<stream::ConfigChange>& changes, std::string details) {
+  for (const stream::ConfigChange& change : changes) add_detail(details, change_details(change));
+  return details;
+}
+
+std::string queue_creation_details(const stream::QueueChange& change) {
+  using Kind = stream::ResetTarget::Kind;
+  std::string details = "topics=";
+  for (const std::string& topic : change.topics)
+    details.append(details.ends_with('=') ? "" : ",").append(topic);
+  if (change.start.kind == Kind::time)
+    return details + " start=" + std::to_string(change.start.value);
+  return details + (change.start.kind == Kind::latest ? " start=latest" : " start=earliest");
 }
 
 }  // namespace
@@ -89,9 +108,7 @@ void Audit::delete_topic(const std::string& name, Done<Status> done) const {
 }
 
 void Audit::alter_config(stream::AlterConfigRequest request, Done<Status> done) const {
-  std::string details = request.replace ? "-*" : "";
-  for (const stream::ConfigChange& change : request.changes)
-    add_detail(details, change_details(change));
+  std::string details = config_details(request.changes, request.replace ? "-*" : "");
   if (!request.validate_only)
     done = noting("alter_topic", request.topic, std::move(details), std::move(done));
   service_->catalog().alter_config(std::move(request), std::move(done));
@@ -156,8 +173,9 @@ void Audit::abort_transaction(const std::string& id, std::optional<std::int64_t>
                                  noting("abort_transaction", id, "", std::move(done)));
 }
 
-void Audit::reset_group(const std::string& group, std::vector<stream::CommittedOffset> offsets,
-                        Done<Status> done) const {
+void Audit::reset_group(const std::string& group, stream::GroupType type,
+                        std::vector<stream::CommittedOffset> offsets,
+                        Done<stream::ItemErrors> done) const {
   std::string details;
   for (const stream::CommittedOffset& one : offsets)
     add_detail(details, one.partition.topic + "/" + std::to_string(one.partition.partition) + "=" +
@@ -170,10 +188,47 @@ void Audit::reset_group(const std::string& group, std::vector<stream::CommittedO
       if (first.ok()) first.code = code;
       stored = stored || (code == stream::Errc::none && result.error == stream::Errc::none);
     }
-    self.note("reset_group", group, details, stored ? Status() : first);
-    done(std::move(first));
+    if (!result.items.empty()) self.note("reset_group", group, details, stored ? Status() : first);
+    done(result);
   };
+  if (type == stream::GroupType::share)
+    return service_->send(stream::AlterShareOffsets{group, std::move(offsets)},
+                          std::move(committed));
   service_->send(stream::CommitOffsets{{.group = group}, std::move(offsets)}, std::move(committed));
+}
+
+void Audit::alter_group_config(const stream::AlterConfigRequest& request, Done<Status> done) const {
+  if (!request.validate_only)
+    done = noting("alter_group", request.topic,
+                  config_details(request.changes, request.replace ? "-*" : ""), std::move(done));
+  stream::alter_group_config(service_->catalog(), request, std::move(done));
+}
+
+void Audit::change_queue(stream::QueueChange change, Done<stream::QueueChanged> done) const {
+  using Kind = stream::QueueChange::Kind;
+  const bool creates = change.kind == Kind::create;
+  const char* const action = creates                      ? "create_queue"
+                             : change.kind == Kind::alter ? "alter_queue"
+                                                          : "delete_queue";
+  done = noting(action, change.name,
+                config_details(change.settings, creates ? queue_creation_details(change) : ""),
+                std::move(done));
+  stream::change_queue(*service_, std::move(change), std::bind_front(&Audit::create_topic, *this),
+                       std::move(done));
+}
+
+void Audit::resend_dead_letters(stream::ResendStep step, Done<stream::ResendResult> done) const {
+  auto resent = [self = *this, name = step.queue.name, from = step.queue.dead_letter_topic,
+                 done = std::move(done)](stream::ResendResult result) {
+    const bool has_effect = result.resent + result.skipped > 0;
+    if (has_effect || !result.status.ok())
+      self.note("resend_dead_letters", name,
+                "from=" + from + " resent=" + std::to_string(result.resent) +
+                    " skipped=" + std::to_string(result.skipped),
+                has_effect ? Status() : result.status);
+    done(std::move(result));
+  };
+  stream::resend_dead_letters(*service_, std::move(step), std::move(resent));
 }
 
 void Audit::user_altered(std::string_view user, std::span<const Credential> set,

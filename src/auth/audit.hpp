@@ -1,4 +1,4 @@
-// Audit: logs a client's changes of topics, users and ACLs with its principal, for every gateway.
+// Audit: logs a client's changes with its principal, for every gateway.
 #pragma once
 
 #include <memory>
@@ -13,6 +13,13 @@
 #include "varve/auth/credential.hpp"
 #include "varve/auth/principal.hpp"
 #include "varve/logger.hpp"
+
+namespace varve::inline v0::stream {
+struct QueueChange;
+struct QueueChanged;
+struct ResendResult;
+struct ResendStep;
+}  // namespace varve::inline v0::stream
 
 namespace varve::inline v0::auth {
 
@@ -43,9 +50,15 @@ class VARVE_EXPORT Audit {
   void delete_group(const std::string& group, stream::Done<stream::Errc> done) const;
   void abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,
                          stream::Done<stream::Status> done) const;
-  // Commits for a group without members, and reports the first error.
-  void reset_group(const std::string& group, std::vector<stream::CommittedOffset> offsets,
-                   stream::Done<stream::Status> done) const;
+  // Moves a group without members.
+  void reset_group(const std::string& group, stream::GroupType type,
+                   std::vector<stream::CommittedOffset> offsets,
+                   stream::Done<stream::ItemErrors> done) const;
+  void alter_group_config(const stream::AlterConfigRequest& request,
+                          stream::Done<stream::Status> done) const;
+  // These two need a Service that reaches all nodes.
+  void change_queue(stream::QueueChange change, stream::Done<stream::QueueChanged> done) const;
+  void resend_dead_letters(stream::ResendStep step, stream::Done<stream::ResendResult> done) const;
 
   // These log a change that the caller has made.
   void user_altered(std::string_view user, std::span<const Credential> set,

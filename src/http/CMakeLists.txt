@@ -38,6 +38,7 @@ set(sources
     handlers/cluster.cpp
     handlers/group_reset.cpp
     handlers/groups.cpp
+    handlers/queues.cpp
     handlers/records.cpp
     handlers/search.cpp
     handlers/session.cpp

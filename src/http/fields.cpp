@@ -97,4 +97,31 @@ std::int64_t Fields::required_integer(const char* name, std::int64_t min, std::i
   throw invalid_field(path_of(name), "is missing");
 }
 
+std::int64_t Fields::required_time(const char* name) const {
+  const InputJson* const given = find(name);
+  if (given == nullptr || !given->is_string()) return required_integer(name, 0, INT64_MAX);
+  if (const auto parsed = json_form::parse_rfc3339(given->get<std::string>()))
+    return parsed->time_since_epoch().count();
+  throw invalid_field(path_of(name),
+                      "must be a number of milliseconds, or such as 2024-02-29T12:30:00Z");
+}
+
+std::vector<stream::ConfigChange> Fields::config_changes() const {
+  const InputJson* const given = find("config");
+  if (given == nullptr || !given->is_object() || given->empty())
+    throw invalid_field("config", "must be an object with at least one setting");
+  std::vector<stream::ConfigChange> changes;
+  for (const auto& item : given->items()) {
+    const InputJson& value = item.value();
+    if (value.is_structured())
+      throw invalid_field("config." + item.key(), "must be a string, a number, a boolean or null");
+    if (value.is_null())
+      changes.push_back({item.key(), stream::ConfigOp::remove});
+    else
+      changes.push_back({item.key(), stream::ConfigOp::set,
+                         value.is_string() ? value.get<std::string>() : value.dump()});
+  }
+  return changes;
+}
+
 }  // namespace varve::inline v0::http

@@ -6,10 +6,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
 #include "stream/api/partitions.hpp"
+#include "stream/api/topics.hpp"
 
 namespace varve::inline v0::http {
 
@@ -44,6 +46,10 @@ class Fields {
   std::optional<std::int64_t> integer(const char* name, std::int64_t min, std::int64_t max) const;
   std::string required_text(const char* name) const;
   std::int64_t required_integer(const char* name, std::int64_t min, std::int64_t max) const;
+  // Milliseconds since 1970, from a number or from RFC 3339.
+  std::int64_t required_time(const char* name) const;
+  // The object "config". Null resets a setting.
+  std::vector<stream::ConfigChange> config_changes() const;
 
  private:
   const InputJson& object_;

@@ -25,6 +25,8 @@ set(sources
     handlers/offsets_topic.cpp
     handlers/partitions.cpp
     handlers/produce.cpp
+    handlers/queue_work.cpp
+    handlers/queues.cpp
     handlers/quorum.cpp
     handlers/quotas.cpp
     handlers/sasl.cpp

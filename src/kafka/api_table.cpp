@@ -117,6 +117,8 @@ std::span<const ApiEntry> api_table() {
     wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest,
                       wire::VarveDiskRequest>::for_each(add);
     wire::DiagnosticRequests::for_each(add);
+    wire::RequestList<wire::VarveQueuesRequest, wire::VarveChangeQueueRequest,
+                      wire::VarveResendRequest, wire::VarveWorkRequest>::for_each(add);
     return entries;
   }());
   return *table;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "common/worker.hpp"
 #include "kafka/fetch_state.hpp"
@@ -66,6 +67,11 @@ struct Session {
 
   FetchState fetch{};
   Presence presence{};
+  // Of VarveWork.
+  struct Work {
+    std::pair<std::string, std::string> worker{};  // the queue and the member
+    std::shared_ptr<stream::ShareSession> session{};
+  } work{};
   RefusedBatches refused{};
   bool knows_old_versions = false;  // it was told the API versions during an upgrade
   bool encrypted = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kafka/wire/queues.hpp"
 #include "kafka/wire/records.hpp"
 #include "kafka/wire/search.hpp"
 
@@ -12,7 +13,8 @@ Traffic traffic_of(int api_key) noexcept {
   constexpr int share_fetch = 78;
   if (api_key == wire::ProduceRequest::api.key) return Traffic::produce;
   const bool fetches = api_key == wire::FetchRequest::api.key || api_key == share_fetch ||
-                       api_key == wire::VarveSearchRequest::api.key;
+                       api_key == wire::VarveSearchRequest::api.key ||
+                       api_key == wire::VarveWorkRequest::api.key;
   return fetches ? Traffic::fetch : Traffic::other;
 }
 

@@ -70,6 +70,9 @@ set(sources
     client/offset_reset.cpp
     client/partitioner.cpp
     client/producer.cpp
+    client/queue_changes.cpp
+    client/queue_resend.cpp
+    client/queue_status.cpp
     client/share_consumer.cpp
     client/topic_replication.cpp
     client/wakeup.cpp

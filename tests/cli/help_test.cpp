@@ -66,7 +66,7 @@ std::map<std::string, FlagNames> flags_in_reference() {
     if (!heading.starts_with("varve")) continue;
     if (line.starts_with("`" + heading)) add_flags_in(line.substr(0, line.find('`', 1)), flags);
     for (const std::string shared :
-         {"Connection", "Input", "Node", "Topic", "ACL", "Administration", "Store"}) {
+         {"Connection", "Input", "Node", "Topic", "Queue", "ACL", "Administration", "Store"}) {
       std::string anchor = "(#" + shared + "-flags)";
       for (char& c : anchor) c = static_cast<char>(std::tolower(c));
       if (line.find(anchor) == std::string::npos) continue;

@@ -24,11 +24,15 @@ add_library(
   group.cpp
   health.cpp
   held_back.cpp
+  job_process.cpp
   offset_queries.cpp
   positions.cpp
   produce.cpp
   profile.cpp
   profile_file.cpp
+  queue.cpp
+  queue_client.cpp
+  queue_work.cpp
   quota.cpp
   record_format.cpp
   record_printer.cpp

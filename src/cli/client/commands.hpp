@@ -11,6 +11,8 @@ void add_search_command(Command& varve);
 void add_topic_commands(Command& varve);
 void add_topic_trim_command(Command& topic);
 void add_group_commands(Command& varve);
+void add_queue_commands(Command& varve);
+void add_queue_work_command(Command& queue);
 void add_acl_commands(Command& varve);
 void add_user_commands(Command& varve);
 void add_quota_commands(Command& varve);
@@ -28,6 +30,7 @@ inline void add_client_commands(Command& varve) {
   add_search_command(varve);
   add_topic_commands(varve);
   add_group_commands(varve);
+  add_queue_commands(varve);
   add_acl_commands(varve);
   add_user_commands(varve);
   add_quota_commands(varve);
@@ -36,8 +39,8 @@ inline void add_client_commands(Command& varve) {
   add_disk_command(varve);
   add_profile_commands(varve);
 #else
-  for (const char* name : {"produce", "consume", "search", "topic", "group", "acl", "user", "quota",
-                           "transaction", "health", "disk", "profile"})
+  for (const char* name : {"produce", "consume", "search", "topic", "group", "queue", "acl", "user",
+                           "quota", "transaction", "health", "disk", "profile"})
     varve.add_unavailable_command(
         name, "Client of a broker",
         "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON "

@@ -312,6 +312,11 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
   const Result<PartitionOffsets> committed =
       is_share ? share_group_starts(group->share) : committed_offsets(client, request.name);
   if (!committed) return committed.error();
+  // The reset creates a missing group, whose type cannot change afterwards.
+  const bool is_missing = group->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD && committed->empty();
+  const Result<bool> as_share =
+      is_missing ? is_meant_as_share_group(client, request.name) : Result<bool>(is_share);
+  if (!as_share.has_value()) return as_share.error();
   std::vector<std::string> topics = request.topics;
   for (const auto& entry : *committed)
     if (request.topics.empty() && (topics.empty() || topics.back() != entry.first.topic))
@@ -328,7 +333,7 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
   announce(request.dry_run,
            fmt::format("move group '{}' to {} in {}", request.name, in_words(request.to),
                        counted(offsets->size(), "partition")));
-  const auto store = is_share ? reset_share_group : commit_for_group;
+  const auto store = *as_share ? reset_share_group : commit_for_group;
   if (!request.dry_run) VARVE_CLI_TRY(store(client, request.name, *offsets, what));
   Json rows = Json::array();
   for (const auto& [id, offset] : *offsets)

@@ -8,6 +8,7 @@
 
 #include "kafka/wire/cluster.hpp"
 #include "kafka/wire/groups.hpp"
+#include "kafka/wire/queues.hpp"
 #include "kafka/wire/shares.hpp"
 #include "positions.hpp"
 #include "wire_client.hpp"
@@ -140,6 +141,15 @@ Result<Json> describe_share_group(const Client& client, const std::string& name)
   for (Json& row : group->at("partitions"))
     if (!row.at("lag").is_null()) row["end_offset"] = ranges->end.at(share_row_id(row));
   return group;
+}
+
+Result<bool> is_meant_as_share_group(const Client& client, const std::string& name) {
+  const auto node = WireClient::connect(client.connection());
+  if (!node.has_value()) return node.error();
+  const auto response = (*node)->call(wire::VarveQueuesRequest{name}, 0);
+  if (response) return response->has_settings;
+  if (detail::cause_of(response.error()) == detail::Cause::connection_closed) return false;
+  return response.error();
 }
 
 void add_share_group_rows(const Client& client, Json& rows) {

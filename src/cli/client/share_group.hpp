@@ -11,6 +11,10 @@ namespace varve::cli {
 // The object that 'group describe' prints; null if `name` is not a share group.
 Result<Json> describe_share_group(const Client& client, const std::string& name);
 
+// Whether a group that does not exist yet has the settings of a share group. Brokers before release
+// 0.4 cannot tell, and then it is false.
+Result<bool> is_meant_as_share_group(const Client& client, const std::string& name);
+
 // Adds them to the rows of 'group list', in the order of names. Prints a warning for each failure.
 void add_share_group_rows(const Client& client, Json& rows);
 

@@ -104,18 +104,21 @@ class RoutingService final : public stream::Service {
     send(stream::DescribeShareGroupV2{std::move(sent.request)}, std::move(sent.done));
   }
   void route(Sent<stream::FetchOffsets>& sent) { route(sent, policy_for(sent.request.patience)); }
-  void route(Sent<stream::CommitOffsets>& sent) {
-    std::vector<TopicPartition> partitions;
-    partitions.reserve(sent.request.offsets.size());
-    for (const stream::CommittedOffset& one : sent.request.offsets)
-      partitions.push_back(one.partition);
-    route(sent, until_known(std::move(partitions)));
+  void route(Sent<stream::CommitOffsets>& sent) { route(sent, until_known(sent.request.offsets)); }
+  void route(Sent<stream::AlterShareOffsets>& sent) {
+    route(sent, until_known(sent.request.starts));
   }
   void route(Sent<stream::AddPartitionsToTransaction>& sent) {
     route(sent, until_known(sent.request.partitions));
   }
 
   // Retries while the coordinator lacks a new partition that this node knows.
+  Router::Policy until_known(const std::vector<stream::CommittedOffset>& offsets) const {
+    std::vector<TopicPartition> partitions;
+    partitions.reserve(offsets.size());
+    for (const stream::CommittedOffset& one : offsets) partitions.push_back(one.partition);
+    return until_known(std::move(partitions));
+  }
   Router::Policy until_known(std::vector<TopicPartition> partitions) const {
     return {.also_retry = [&router = router_, asked = std::move(partitions)](const Reply& reply) {
       const std::vector<Errc>& items = reply.get<stream::ItemErrors>().items;

@@ -29,6 +29,12 @@
  * @typedef {Group & {members: Member[], offsets: GroupOffset[], revision: string}} GroupDetail
  * @typedef {{topic: string, partition: number, old_offset: number | null, offset: number,
  *   start_offset: number, end_offset: number}} PartitionReset
+ * @typedef {{ready: number | null, running: number | null, delayed: number | null,
+ *   uncopied: number | null}} Jobs null is unknown.
+ * @typedef {Jobs & {name: string, topics: string[], workers: number, dead: number | null,
+ *   dead_letter_topic: string | null}} Queue
+ * @typedef {Queue & {config: Setting[],
+ *   partitions: (Jobs & {topic: string, partition: number, offset: number | null})[]}} QueueDetail
  * @typedef {{id: number, address: string, rack: string, state: string, alive: boolean,
  *   health: string, health_reason: string,
  *   replicas: number, leaders: number, replicas_out_of_sync: number, replicas_adding: number,
@@ -48,6 +54,9 @@ export const topicPath = (name) => `v1/topics/${encodeURIComponent(name)}`;
 
 /** @param {string} name */
 export const groupPath = (name) => `v1/groups/${encodeURIComponent(name)}`;
+
+/** @param {string} name */
+export const queuePath = (name) => `v1/queues/${encodeURIComponent(name)}`;
 
 /**
  * Returns the parsed reply, or throws an Error whose message can be shown.

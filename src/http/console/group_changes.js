@@ -72,7 +72,8 @@ export function resetGroup(group, done) {
     /** @type {{offsets: PartitionReset[], revision: string}} */
     const preview = await request(`${path}/reset/preview`, { method: 'POST', body: resetRequest(values) });
     return {
-      content: [...resetSummary(preview.offsets), memberWarning(await request(path))],
+      content: [...resetSummary(preview.offsets), memberWarning(await request(path)), group.type !== 'share' ? ''
+        : warning('All jobs from the new offsets on run again, also finished ones. Delays and delivery counts are cleared.')],
       action: 'Reset offsets',
       apply: async () => {
         await request(`${path}/reset`, { method: 'POST', body: preview });

@@ -121,12 +121,12 @@ export function groupPage(signal, name) {
   const status = poll(signal, async () => {
     group = await request(groupPath(name), { signal });
     for (const action of actions) action.disabled = false;
-    reset.hidden = group.type === 'share';
     show(content, stack(heldBackAlert(group.offsets), uncommittedAlert(group),
       stats({ State: group.state, Members: count(group.member_count), Lag: count(group.lag) }),
       card('Offsets', offsetTable(group)), card('Members', memberTable(group.members)),
-      reset.hidden ? h('div', { class: 'muted' }, 'This is a share group. Its lag counts the records that are not finished. '
-        + 'To reset it, use ', h('code', {}, 'varve group reset'), '.') : ''));
+      group.type !== 'share' ? '' : h('div', { class: 'muted' },
+        'This is a share group. Its lag counts the records that are not finished. See the jobs of the queue ',
+        link('queues', name.replace(/^__resend\./, '')), '.')));
   });
   return stack(heading(name, ...actions), status, message, content);
 }

@@ -4,6 +4,7 @@ import { clusterPage } from './cluster.js';
 import { card, h, notice } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { overviewPage } from './overview.js';
+import { queuePage, queuesPage } from './queues.js';
 import { securityPage } from './security.js';
 import { logoutButton, showLogin, watchSession } from './session.js';
 import { topicPage, topicsPage } from './topics.js';
@@ -26,6 +27,7 @@ function page(signal, [section, name, tab]) {
   if (!section) return overviewPage(signal);
   if (section === 'topics') return name ? topicPage(signal, name, tab) : topicsPage(signal);
   if (section === 'groups') return name ? groupPage(signal, name) : groupsPage(signal);
+  if (section === 'queues') return name ? queuePage(signal, name) : queuesPage(signal);
   if (section === 'transactions') return transactionsPage(signal);
   if (section === 'cluster') return clusterPage(signal);
   if (section === 'security') return securityPage(signal, principal, name, tab);

@@ -1,5 +1,6 @@
 // The reset of a group's offsets: a preview finds the offsets, and a second request commits those.
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 
@@ -12,6 +13,7 @@
 #include "http/revision.hpp"
 #include "stream/client/offset_reset.hpp"
 #include "stream/client/topic_replication.hpp"
+#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -21,14 +23,6 @@ using ResetKind = stream::ResetTarget::Kind;
 // With the ids that their topics had before any offset was read.
 using ResetPartitions = std::map<stream::TopicPartition, stream::Uuid>;
 
-std::int64_t reset_time(const Fields& fields) {
-  const InputJson* const given = fields.find("time");
-  if (given == nullptr || !given->is_string()) return fields.required_integer("time", 0, INT64_MAX);
-  if (const auto parsed = json_form::parse_rfc3339(given->get<std::string>()))
-    return parsed->time_since_epoch().count();
-  throw invalid_field("time", "must be a number of milliseconds, or such as 2024-02-29T12:30:00Z");
-}
-
 stream::ResetTarget reset_target(const Fields& fields) {
   const std::string to = fields.required_text("to");
   for (const char* const name : {"time", "offset", "shift"})
@@ -36,7 +30,7 @@ stream::ResetTarget reset_target(const Fields& fields) {
       throw invalid_field(name, fmt::format("needs 'to' to be {}", name));
   if (to == "earliest") return {ResetKind::earliest};
   if (to == "latest") return {ResetKind::latest};
-  if (to == "time") return {ResetKind::time, reset_time(fields)};
+  if (to == "time") return {ResetKind::time, fields.required_time("time")};
   if (to == "offset") return {ResetKind::offset, fields.required_integer("offset", 0, INT64_MAX)};
   if (to == "shift")
     return {ResetKind::shift, fields.required_integer("shift", INT64_MIN, INT64_MAX)};
@@ -63,29 +57,35 @@ ResetPartitions named_partitions(const stream::TopicMetadata& topic, const Input
   return partitions;
 }
 
+// A reset creates a missing group, and its settings tell which type it is meant to have.
+stream::GroupType type_to_reset(const Exchange& exchange, const stream::GroupDescription& group) {
+  const bool is_share = group.state == stream::GroupState::dead
+                            ? stream::has_share_settings(exchange.catalog(), group.group)
+                            : group.protocol_type == "share";
+  return is_share ? stream::GroupType::share : stream::GroupType::classic;
+}
+
 // Runs `next` as a step, unless a partition has an error.
 void plan_reset(Exchange& exchange, const ResetPartitions& partitions, stream::ResetTarget target,
-                const std::function<void(ResetPlan)>& next) {
+                const std::function<void(ResetPlan, stream::GroupType)>& next) {
   std::vector<stream::TopicPartition> list;
   list.reserve(partitions.size());
   for (const auto& entry : partitions) list.push_back(entry.first);
-  const auto planned = [next](ResetPlan plan) {
+  const auto planned = [next](stream::GroupType type, ResetPlan plan) {
     for (const stream::PartitionReset& one : plan)
       if (!one.status.ok())
         require_ok({one.status.code,
                     fmt::format("partition {} of {}: {}", one.partition.partition,
                                 in_quotes(one.partition.topic), Failure(one.status).message)});
-    next(std::move(plan));
+    next(std::move(plan), type);
   };
   const std::string name = exchange.variable("group");
   const auto described = [&exchange, name, list, target,
                           planned](const stream::GroupDescription& group) {
-    // The plan reports a coordinator's error. It would show no offsets for a share group.
-    if (group.protocol_type == "share")
-      throw Failure(400, "invalid_request",
-                    in_quotes(name) + " is a share group; reset it with `varve group reset`");
-    stream::plan_offset_reset(exchange.service(), name, list, target,
-                              exchange.then<ResetPlan>(planned));
+    require_group_ok(group.error, name);
+    const stream::GroupType type = type_to_reset(exchange, group);
+    stream::plan_offset_reset(exchange.service(), name, type, list, target,
+                              exchange.then<ResetPlan>(std::bind_front(planned, type)));
   };
   exchange.send(stream::DescribeGroup{name}, described);
 }
@@ -101,23 +101,25 @@ std::string reset_revision(const std::string& group, const ResetPartitions& part
 
 void preview_partitions(Exchange& exchange, const ResetPartitions& partitions,
                         stream::ResetTarget target) {
-  plan_reset(exchange, partitions, target, [&exchange, partitions, target](ResetPlan plan) {
-    if (target.kind == ResetKind::shift)
-      std::erase_if(plan, [](const stream::PartitionReset& one) { return one.committed < 0; });
-    if (plan.empty())
-      throw invalid_field("shift", "needs a committed offset, and these partitions have none");
-    Json offsets = Json::array();
-    for (const stream::PartitionReset& one : plan)
-      offsets.push_back({{"topic", one.partition.topic},
-                         {"partition", one.partition.partition},
-                         {"old_offset", one.committed < 0 ? Json(nullptr) : Json(one.committed)},
-                         {"offset", one.offset},
-                         {"start_offset", one.start},
-                         {"end_offset", one.end}});
-    exchange.respond(200,
-                     {{"offsets", std::move(offsets)},
-                      {"revision", reset_revision(exchange.variable("group"), partitions, plan)}});
-  });
+  plan_reset(
+      exchange, partitions, target, [&exchange, partitions, target](ResetPlan plan, auto /*type*/) {
+        if (target.kind == ResetKind::shift)
+          std::erase_if(plan, [](const stream::PartitionReset& one) { return one.committed < 0; });
+        if (plan.empty())
+          throw invalid_field("shift", "needs a committed offset, and these partitions have none");
+        Json offsets = Json::array();
+        for (const stream::PartitionReset& one : plan)
+          offsets.push_back(
+              {{"topic", one.partition.topic},
+               {"partition", one.partition.partition},
+               {"old_offset", one.committed < 0 ? Json(nullptr) : Json(one.committed)},
+               {"offset", one.offset},
+               {"start_offset", one.start},
+               {"end_offset", one.end}});
+        exchange.respond(
+            200, {{"offsets", std::move(offsets)},
+                  {"revision", reset_revision(exchange.variable("group"), partitions, plan)}});
+      });
 }
 
 struct PreviewedReset {
@@ -182,26 +184,29 @@ void reset_group(Exchange& exchange) {
   const std::string name = exchange.variable("group");
   exchange.authorize(Operation::read, ResourceType::group, name);
   const PreviewedReset reset = previewed_reset(exchange);
-  const auto committed = [&exchange, name](const stream::Status& status) {
-    require_group_ok(status.code, name);
+  const auto committed = [&exchange, name](const stream::ItemErrors& result) {
+    require_group_ok(result.error, name);
+    for (const stream::Errc code : result.items) require_group_ok(code, name);
     exchange.respond(Response{204});
   };
-  plan_reset(exchange, reset.partitions, {}, [&exchange, name, reset, committed](ResetPlan plan) {
-    for (stream::PartitionReset& one : plan) one.offset = reset.offsets.at(one.partition);
-    if (reset.revision != reset_revision(name, reset.partitions, plan))
-      throw stale_preview("the group's offsets, a topic or the request has changed");
-    std::vector<stream::CommittedOffset> offsets;
-    for (const stream::PartitionReset& one : plan) {
-      // A consumer would replace such an offset according to its auto.offset.reset.
-      if (one.offset < one.start || one.offset > one.end)
-        throw stale_preview(fmt::format("offset {} in partition {} of {} has been deleted",
-                                        one.offset, one.partition.partition,
-                                        in_quotes(one.partition.topic)));
-      offsets.push_back({one.partition, one.offset});
-    }
-    exchange.audit().reset_group(name, std::move(offsets),
-                                 exchange.then<stream::Status>(committed));
-  });
+  plan_reset(exchange, reset.partitions, {},
+             [&exchange, name, reset, committed](ResetPlan plan, stream::GroupType type) {
+               for (stream::PartitionReset& one : plan)
+                 one.offset = reset.offsets.at(one.partition);
+               if (reset.revision != reset_revision(name, reset.partitions, plan))
+                 throw stale_preview("the group's offsets, a topic or the request has changed");
+               std::vector<stream::CommittedOffset> offsets;
+               for (const stream::PartitionReset& one : plan) {
+                 // A consumer would replace such an offset according to its auto.offset.reset.
+                 if (one.offset < one.start || one.offset > one.end)
+                   throw stale_preview(
+                       fmt::format("offset {} in partition {} of {} has been deleted", one.offset,
+                                   one.partition.partition, in_quotes(one.partition.topic)));
+                 offsets.push_back({one.partition, one.offset});
+               }
+               exchange.audit().reset_group(name, type, std::move(offsets),
+                                            exchange.then<stream::ItemErrors>(committed));
+             });
 }
 
 }  // namespace varve::inline v0::http

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "http/fields.hpp"
+#include "http/handlers/group_cursor.hpp"
 #include "http/handlers/group_errors.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
@@ -163,23 +164,6 @@ void measure_group(Exchange& exchange, const std::string& name, const GroupStep&
     describe_group(exchange, name, std::move(found.items), described);
   };
   stream::group_lag(exchange.service(), name, exchange.then<Measured>(measured));
-}
-
-// A cursor is hexadecimal, because a name need not be UTF-8.
-std::string group_cursor(const stream::ListGroupPage& page) {
-  std::string cursor;
-  for (const char byte : page.from)
-    cursor += fmt::format("{:02x}", static_cast<std::uint8_t>(byte));
-  return cursor;
-}
-
-stream::ListGroupPage parse_group_cursor(const std::string& cursor) {
-  if (cursor.size() % 2 != 0 || cursor.find_first_not_of("0123456789abcdef") != std::string::npos)
-    throw invalid_field("cursor", "must be the next_cursor of an earlier reply");
-  stream::ListGroupPage page;
-  for (std::size_t i = 0; i < cursor.size(); i += 2)
-    page.from += static_cast<char>(std::stoi(cursor.substr(i, 2), nullptr, 16));
-  return page;
 }
 
 // Finds the names and then measures the groups, in steps between which other requests run.

@@ -54,6 +54,14 @@ void add_partitions(Exchange& exchange);
 void preview_group_reset(Exchange& exchange);
 void reset_group(Exchange& exchange);
 
+// queues.cpp
+void list_queues(Exchange& exchange);
+void create_queue(Exchange& exchange);
+void get_queue(Exchange& exchange);
+void delete_queue(Exchange& exchange);
+void alter_queue(Exchange& exchange);
+void resend_dead_letters(Exchange& exchange);
+
 // records.cpp
 void produce_records(Exchange& exchange);
 void read_records(Exchange& exchange);

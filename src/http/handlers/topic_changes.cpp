@@ -12,25 +12,6 @@
 namespace varve::inline v0::http {
 namespace {
 
-stream::AlterConfigRequest config_request(const stream::TopicMetadata& topic,
-                                          const Fields& fields) {
-  const InputJson* const given = fields.find("config");
-  if (given == nullptr || !given->is_object() || given->empty())
-    throw invalid_field("config", "must be an object with at least one setting");
-  stream::AlterConfigRequest request{topic.name};
-  for (const auto& item : given->items()) {
-    const InputJson& value = item.value();
-    if (value.is_structured())
-      throw invalid_field("config." + item.key(), "must be a string, a number, a boolean or null");
-    if (value.is_null())
-      request.changes.push_back({item.key(), stream::ConfigOp::remove});
-    else
-      request.changes.push_back({item.key(), stream::ConfigOp::set,
-                                 value.is_string() ? value.get<std::string>() : value.dump()});
-  }
-  return request;
-}
-
 std::string config_revision(const stream::TopicMetadata& topic,
                             const stream::AlterConfigRequest& request) {
   Json state = Json::array({stream::to_text(topic.id)});
@@ -92,7 +73,7 @@ void preview_topic_config(Exchange& exchange) {
   const InputJson body = parse_input(without_bom(exchange.request.body));
   const Fields fields(body);
   fields.allow_only({"config"});
-  stream::AlterConfigRequest request = config_request(*topic, fields);
+  stream::AlterConfigRequest request{topic->name, fields.config_changes()};
   request.validate_only = true;
   const auto validated = [&exchange, topic, request](const stream::Status& status) {
     require_change_ok(status);
@@ -106,7 +87,7 @@ void alter_topic_config(Exchange& exchange) {
   const InputJson body = parse_input(without_bom(exchange.request.body));
   const Fields fields(body);
   fields.allow_only({"config", "revision"});
-  stream::AlterConfigRequest request = config_request(*topic, fields);
+  stream::AlterConfigRequest request{topic->name, fields.config_changes()};
   if (const auto seen = fields.text("revision"); seen && *seen != config_revision(*topic, request))
     throw stale_preview("the topic or the request has changed");
   exchange.audit().alter_config(std::move(request), respond_to_change(exchange));

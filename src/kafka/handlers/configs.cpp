@@ -162,7 +162,7 @@ void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest al
                                          then_set_status(call, answer));
   }
   if (resource.type == group_resource)
-    return stream::alter_group_config(call.catalog(), alter, then_set_status(call, answer));
+    return audit_of(call).alter_group_config(alter, then_set_status(call, answer));
   audit_of(call).alter_config(std::move(alter), then_set_status(call, answer));
 }
 

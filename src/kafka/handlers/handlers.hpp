@@ -7,6 +7,7 @@
 #include "kafka/wire/backup.hpp"
 #include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/disk.hpp"
+#include "kafka/wire/queues.hpp"
 #include "kafka/wire/search.hpp"
 
 namespace varve::inline v0::kafka {
@@ -105,6 +106,15 @@ void handle(Call& call, wire::AlterShareGroupOffsetsRequest& request,
             wire::AlterShareGroupOffsetsResponse& response);
 void handle(Call& call, wire::DeleteShareGroupOffsetsRequest& request,
             wire::DeleteShareGroupOffsetsResponse& response);
+
+// queues.cpp
+void handle(Call& call, wire::VarveQueuesRequest& request, wire::VarveQueuesResponse& response);
+void handle(Call& call, wire::VarveChangeQueueRequest& request,
+            wire::VarveChangeQueueResponse& response);
+void handle(Call& call, wire::VarveResendRequest& request, wire::VarveResendResponse& response);
+
+// queue_work.cpp
+void handle(Call& call, wire::VarveWorkRequest& request, wire::VarveWorkResponse& response);
 
 // share_fetch.cpp
 void handle(Call& call, wire::ShareFetchRequest& request, wire::ShareFetchResponse& response);

@@ -152,7 +152,7 @@ void handle(Call& call, wire::AlterShareGroupOffsetsRequest& request,
             wire::AlterShareGroupOffsetsResponse& response) {
   response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  stream::AlterShareOffsets alter{request.group};
+  std::vector<stream::CommittedOffset> starts;
   std::vector<Code*> errors;
   response.topics.reserve(request.topics.size());
   for (const auto& [name, partitions] : request.topics) {
@@ -163,11 +163,13 @@ void handle(Call& call, wire::AlterShareGroupOffsetsRequest& request,
     for (const auto& partition : partitions) {
       answers.push_back({partition.index, refused});
       if (refused != Code::none) continue;
-      alter.starts.push_back({{name, partition.index}, partition.start_offset});
+      starts.push_back({{name, partition.index}, partition.start_offset});
       errors.push_back(&answers.back().error);
     }
   }
-  call.send(std::move(alter), set_share_errors(response, std::move(errors)));
+  audit_of(call).reset_group(
+      request.group, stream::GroupType::share, std::move(starts),
+      call.then<stream::ItemErrors>(set_share_errors(response, std::move(errors))));
 }
 
 void handle(Call& call, wire::DeleteShareGroupOffsetsRequest& request,

@@ -16,6 +16,12 @@ std::int64_t reset_offset(const PartitionReset& at, ResetTarget target) {
   return from + std::clamp(target.value, at.start - from, at.end - from);
 }
 
+CommittedOffset committed_in(const FetchOffsetsResult& sorted, const TopicPartition& id) {
+  const auto found = std::ranges::lower_bound(sorted.offsets, id, {}, &CommittedOffset::partition);
+  if (found != sorted.offsets.end() && found->partition == id) return *found;
+  return {.partition = id, .error = sorted.error};
+}
+
 void plan_partition_reset(Service& service, const CommittedOffset& committed,
                           const PartitionDescription& log, ResetTarget target,
                           const Done<PartitionReset>& done) {
@@ -39,18 +45,20 @@ void plan_partition_reset(Service& service, const CommittedOffset& committed,
 
 }  // namespace
 
-void plan_offset_reset(Service& service, std::string group,
+void plan_offset_reset(Service& service, std::string group, GroupType type,
                        const std::vector<TopicPartition>& partitions, ResetTarget target,
                        Done<std::vector<PartitionReset>> done) {
   FetchOffsets fetch{std::move(group), partitions, true, Patience::report};
+  if (type == GroupType::share) fetch.partitions.reset();  // only so does it report its starts
   // The offsets are read last, so that they are recent when the caller commits.
   auto described = [&service, fetch = std::move(fetch), target,
                     done = std::move(done)](std::vector<PartitionDescription> logs) {
-    auto fetched = [&service, logs = std::move(logs), target,
-                    done](const FetchOffsetsResult& found) {
+    auto fetched = [&service, logs = std::move(logs), target, done](FetchOffsetsResult found) {
+      std::ranges::sort(found.offsets, {}, &CommittedOffset::partition);
       const Gather<PartitionReset> plan(logs.size(), done);
       for (std::size_t i = 0; i < logs.size(); ++i)
-        plan_partition_reset(service, found.offsets[i], logs[i], target, plan.slot(i));
+        plan_partition_reset(service, committed_in(found, logs[i].id), logs[i], target,
+                             plan.slot(i));
     };
     service.send(fetch, std::move(fetched));
   };

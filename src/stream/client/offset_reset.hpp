@@ -1,4 +1,4 @@
-// Where a reset would move a consumer group. Nothing here commits.
+// Where a reset would move a group. Nothing here commits.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ struct PartitionReset {
 
 // One result for each partition, in their order. A shift counts from the first record that the group
 // can still read. `done` is called as by Service, which must live until then.
-VARVE_EXPORT void plan_offset_reset(Service& service, std::string group,
+VARVE_EXPORT void plan_offset_reset(Service& service, std::string group, GroupType type,
                                     const std::vector<TopicPartition>& partitions,
                                     ResetTarget target, Done<std::vector<PartitionReset>> done);
 

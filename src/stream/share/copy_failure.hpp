@@ -31,12 +31,12 @@ class CopyFailure {
     id_ = claim.next.id;
     offset_ = failed->offset;
     until_ = Clock::now() + 2 * ClaimDeadLetters::duration;  // longer than a member's pause
-    finding_.emplace(checks::dead_letters_blocked,
-                     "group '" + group + "' cannot move failed records of '" + topic +
-                         "' to its dead-letter topic, and they block the queue: " +
-                         claim.status.error().message(),
-                     "fix that cause, or remove the group's dead-letter topic to discard them",
-                     FindingScope{topic, id_.partition, group});
+    finding_.emplace(
+        checks::dead_letters_blocked,
+        "group '" + group + "' cannot move failed records of '" + topic +
+            "' to its dead-letter topic, so they wait: " + claim.status.error().message(),
+        "fix that cause, or remove the group's dead-letter topic to discard them",
+        FindingScope{topic, id_.partition, group});
   }
 
  private:

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "stream/format/records.hpp"
+#include "stream/share/dead_letter_headers.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -120,19 +121,19 @@ class DeadLetterCopier::Pass : public std::enable_shared_from_this<Pass> {
     return copies;
   }
 
-  // The headers have Kafka's names. The timestamp is new, so that retention begins again.
+  // The timestamp is new, so that retention begins again.
   Result<Buffer> encode(const DeadLetter& letter, const RecordView& original) const {
     const std::pair<std::string_view, std::string> origin[] = {
-        {"__dlq.errors.topic", from_.topic},
-        {"__dlq.errors.partition", std::to_string(from_.partition)},
-        {"__dlq.errors.offset", std::to_string(letter.offset)},
-        {"__dlq.errors.group", owner_->session_.group},
-        {"__dlq.errors.delivery.count", std::to_string(letter.deliveries)},
-        {"__dlq.errors.message", letter.was_rejected ? "rejected" : "delivery limit reached"}};
+        {dead_letter_header::topic, from_.topic},
+        {dead_letter_header::partition, std::to_string(from_.partition)},
+        {dead_letter_header::offset, std::to_string(letter.offset)},
+        {dead_letter_header::group, owner_->session_.group},
+        {dead_letter_header::deliveries, std::to_string(letter.deliveries)},
+        {dead_letter_header::message, letter.was_rejected ? "rejected" : "delivery limit reached"}};
     const RecordView kept = settings_.copies_dead_letters ? original : RecordView();
     std::vector<Header> headers;
     for (const Header& header : kept.headers)
-      if (!header.name.starts_with("__dlq.errors.")) headers.push_back(header);
+      if (!header.name.starts_with(dead_letter_header::prefix)) headers.push_back(header);
     for (const auto& [name, value] : origin) headers.push_back({name, bytes(value)});
     const Record record{kept.key, kept.value, headers};
     return encode_batch({&record, 1}, service_.options().environment->now());

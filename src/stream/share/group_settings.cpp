@@ -287,6 +287,20 @@ std::vector<ConfigEntry> describe_group_config(const Catalog& catalog, const std
   return entries;
 }
 
+std::vector<ConfigEntry> describe_share_config(const Catalog& catalog, const std::string& group) {
+  std::vector<ConfigEntry> entries = describe_group_config(catalog, group);
+  std::erase_if(entries, [](const ConfigEntry& entry) {
+    return entry.name.starts_with("consumer.") ||
+           std::ranges::find(known_group_settings, entry.name, &GroupSetting::name)->is_inert;
+  });
+  return entries;
+}
+
+bool has_share_settings(const Catalog& catalog, const std::string& group) {
+  return std::ranges::count(describe_share_config(catalog, group), group_config_source,
+                            &ConfigEntry::source) != 0;
+}
+
 void alter_group_config(Catalog& catalog, const AlterConfigRequest& request, Done<Status> done) {
   constexpr std::size_t group_bytes_max = 4096;
   if (request.topic.empty() || request.topic.size() > group_bytes_max)

@@ -51,6 +51,11 @@ VARVE_EXPORT std::vector<std::string> configured_groups(const Catalog& catalog);
 VARVE_EXPORT std::vector<ConfigEntry> describe_group_config(const Catalog& catalog,
                                                             const std::string& group);
 
+// Those of them that affect a share group.
+std::vector<ConfigEntry> describe_share_config(const Catalog& catalog, const std::string& group);
+// Whether it sets one of those, which shows what a name is meant for before its group exists.
+VARVE_EXPORT bool has_share_settings(const Catalog& catalog, const std::string& group);
+
 // By group, the dead-letter topics that were deleted after they were set.
 VARVE_EXPORT std::map<std::string, std::string> missing_dead_letter_topics(const Catalog& catalog);
 

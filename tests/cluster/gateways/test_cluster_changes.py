@@ -1,13 +1,14 @@
-"""Changes of topics and groups over HTTP, at a node that is neither controller nor coordinator."""
+"""Changes of topics, groups and queues, at a node that is neither controller nor coordinator."""
 
 import unittest
 
 import test_changes
+import test_queues
 from varve_cluster import Cluster
 from varve_server import wait_until
 
 
-class ClusterChanges(test_changes.Changes):
+class AtAnotherNode:
     @classmethod
     def setUpClass(cls):
         cls.nodes = cls.enterClassContext(Cluster(3, test_changes.SETTINGS)).nodes
@@ -21,6 +22,12 @@ class ClusterChanges(test_changes.Changes):
         self.server = by_id[min(by_id.keys() - {view["controller"], view["coordinator"]})]
         super().setUp()
 
+
+class ClusterQueues(AtAnotherNode, test_queues.Queues):
+    pass
+
+
+class ClusterChanges(AtAnotherNode, test_changes.Changes):
     def test_another_node_applies_a_preview(self):
         plan = self.preview("latest")
         self.server = next(one for one in self.nodes if one is not self.server)

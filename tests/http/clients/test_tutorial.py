@@ -1,4 +1,4 @@
-"""Runs docs/first-broker.md in one shell, on free ports and without its installation step."""
+"""Runs each tutorial in one shell, on free ports and without its installation step."""
 
 import contextlib
 import os
@@ -13,8 +13,6 @@ from common import ROOT
 from varve_cluster import free_address
 from varve_server import TIMEOUT
 
-TUTORIAL = (ROOT / "docs/first-broker.md").read_text().split("\n## 2. ")[1]
-BLOCKS = re.findall(r"```sh\n(.*?)```(?:\s+```text\n(.*?)```)?", TUTORIAL, re.S)
 SEPARATOR = "end-of-block\n"
 
 
@@ -36,12 +34,20 @@ class Tutorial(unittest.TestCase):
                     os.killpg(shell.pid, signal.SIGKILL)  # a broker that a failure has left
         return (home / "output").read_text()
 
-    def test_each_block_prints_what_the_page_shows(self):
-        self.assertTrue(any(shown for _, shown in BLOCKS))
-        output = self.run_script(f"echo {SEPARATOR}".join(commands for commands, _ in BLOCKS))
-        for (commands, shown), printed in zip(BLOCKS, output.split(SEPARATOR), strict=True):
+    def check_each_block_prints_what_is_shown(self, text):
+        blocks = re.findall(r"```sh\n(.*?)```(?:\s+```text\n(.*?)```)?", text, re.S)
+        self.assertTrue(any(shown for _, shown in blocks))
+        output = self.run_script(f"echo {SEPARATOR}".join(commands for commands, _ in blocks))
+        for (commands, shown), printed in zip(blocks, output.split(SEPARATOR), strict=True):
             if shown:
                 self.assertEqual(printed, shown, commands)
+
+    def test_a_first_broker(self):
+        self.check_each_block_prints_what_is_shown(
+            (ROOT / "docs/first-broker.md").read_text().split("\n## 2. ")[1])
+
+    def test_a_first_queue(self):
+        self.check_each_block_prints_what_is_shown((ROOT / "docs/broker/queues.md").read_text())
 
 
 if __name__ == "__main__":

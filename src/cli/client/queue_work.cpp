@@ -1,0 +1,167 @@
+// varve queue work: runs a command for each job.
+#include <algorithm>
+#include <random>
+
+#include <fmt/format.h>
+
+#include "cli/parse.hpp"
+#include "cli/readings.hpp"
+#include "commands.hpp"
+#include "job_process.hpp"
+#include "positions.hpp"
+#include "queue_client.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct WorkRequest {
+  std::string name{};
+  std::vector<std::string> command{};
+  std::uint64_t max = UINT64_MAX;
+  bool follow = false;
+};
+
+class QueueWorker {
+ public:
+  QueueWorker(const WorkRequest& request, const Connection& connection)
+      : request_(request), client_(connection), member_{.name = request.name} {
+    std::random_device random;
+    member_.member = fmt::format("{:08x}{:08x}", random(), random());
+  }
+
+  Exit run() {
+    const auto queue = client_.describe(request_.name);
+    if (!queue) return fail_request(queue.error());
+    member_.topics = queue->topics;
+    if (member_.topics.empty())
+      return fail_request(broker_error(
+          what() + ": it has no topic that you may see; see 'varve queue create --help'"));
+    const StopSignals stop;
+    const Result<void> worked = work(stop);
+    static_cast<void>(client_.ask_once(step(Step::leave)));  // otherwise the member expires
+    if (!worked) return fail_request(worked.error());
+    if (stop.requested()) stop.die_of_it();
+    return Exit::ok;
+  }
+
+ private:
+  using Step = wire::VarveWorkRequest::Step;
+  using Job = wire::VarveWorkResponse::Job;
+  using Steady = std::chrono::steady_clock;
+  static constexpr int exit_reject = 65;  // EX_DATAERR
+
+  std::string what() const { return fmt::format("cannot work on queue '{}'", request_.name); }
+  wire::VarveWorkRequest step(Step kind, const wire::JobLocation& job = {}) const {
+    wire::VarveWorkRequest request = member_;
+    request.step = kind;
+    request.job = job;
+    return request;
+  }
+
+  // With --follow, an outage is only reported. The jobs of this member then expire by themselves.
+  Result<void> tolerate(const Result<wire::VarveWorkResponse>& response) {
+    Result<void> outcome = check_queue_response(response, what());
+    const bool was_failing = std::exchange(is_failing_, !outcome);
+    if (outcome || !request_.follow || (response && !is_passing(response->error))) return outcome;
+    if (!was_failing)
+      complain(
+          fmt::format("warning: {}; trying again until interrupted", outcome.error().context()));
+    return {};
+  }
+
+  Result<void> work(const StopSignals& stop) {
+    const auto wait = std::min(client_.connection().timeout / 2,
+                               std::chrono::milliseconds(request_.follow ? 1000 : 200));
+    member_.wait_ms = static_cast<std::int32_t>(wait.count());
+    for (std::uint64_t count = 0; count < request_.max && !stop.requested();) {
+      const auto taken = client_.ask(step(Step::take));
+      VARVE_CLI_TRY(tolerate(taken));
+      if (taken && taken->job) {
+        ++count;
+        VARVE_CLI_TRY(run_job(*taken->job, std::chrono::milliseconds(taken->renew_ms), stop));
+      } else if (!request_.follow) {
+        const Result<bool> drained = is_drained();
+        if (!drained.has_value()) return drained.error();
+        if (*drained) break;
+      }
+    }
+    return {};
+  }
+
+  // Fails if only dead letters remain, and none of them has been copied for --timeout.
+  Result<bool> is_drained() {
+    const auto queue = client_.describe(request_.name);
+    if (!queue) return queue.error();
+    if (queue->lag == 0) return true;
+    const std::int64_t stuck = queue->lag == queue->uncopied ? queue->uncopied : -1;
+    if (std::exchange(uncopied_, stuck) != stuck || stuck < 0) progress_at_ = Steady::now();
+    if (Steady::now() - progress_at_ <= client_.connection().timeout) return false;
+    return broker_error(fmt::format("{}: {} cannot be copied; see 'varve health'", what(),
+                                    counted(static_cast<std::uint64_t>(stuck), "dead letter")));
+  }
+
+  JobProcess process_for(const Job& job) const {
+    constexpr std::size_t key_bytes_max = 32u << 10;
+    JobProcess process{request_.command,
+                       job.value.data,
+                       {{"VARVE_JOB_TOPIC", job.topic},
+                        {"VARVE_JOB_PARTITION", std::to_string(job.at.partition)},
+                        {"VARVE_JOB_OFFSET", std::to_string(job.at.offset)},
+                        {"VARVE_JOB_DELIVERY", std::to_string(job.deliveries)}}};
+    const std::string& key = job.key.data;
+    if (job.has_key && key.size() <= key_bytes_max && key.find('\0') == std::string::npos)
+      process.variables["VARVE_JOB_KEY"] = key;
+    return process;
+  }
+
+  Result<void> run_job(const Job& job, std::chrono::milliseconds renewal, const StopSignals& stop) {
+    const std::string name =
+        fmt::format("the job at offset {} of {}-{}", job.at.offset, job.topic, job.at.partition);
+    // The acknowledgement reports a lock that was lost.
+    const auto renew = [&] { static_cast<void>(client_.ask_once(step(Step::renew, job.at))); };
+    const Result<int> code =
+        stop.requested() ? Result<int>(-1) : run_job_process(process_for(job), renewal, renew);
+    // Neither an interruption nor a wrong command uses up the deliveries of a job.
+    Step verdict = Step::undo;
+    if (code.has_value() && *code == 0) {
+      verdict = Step::accept;
+    } else if (code.has_value() && !stop.requested()) {
+      verdict = *code == exit_reject ? Step::reject : Step::release;
+      complain(fmt::format("{} {} with exit code {} in delivery {}", name,
+                           verdict == Step::reject ? "was rejected" : "failed", *code,
+                           job.deliveries));
+    }
+    const auto settled = client_.ask(step(verdict, job.at));
+    if (!code.has_value()) return code.error();
+    if (!settled || settled->error != wire::Code::invalid_record_state) return tolerate(settled);
+    complain(fmt::format("warning: the lock of {} has ended, so it may run again", name));
+    return {};
+  }
+
+  const WorkRequest& request_;
+  QueueClient client_;
+  wire::VarveWorkRequest member_;
+  bool is_failing_ = false;
+  std::int64_t uncopied_ = -1;
+  Steady::time_point progress_at_;
+};
+
+}  // namespace
+
+void add_queue_work_command(Command& queue) {
+  Command& work = queue.add_command("work", "Run a command for each job, until no job is left");
+  auto& request = work.state<WorkRequest>();
+  work.argument("QUEUE", request.name, "Name of the queue");
+  work.argument("COMMAND", append_to(request.command), "The command and its arguments, after --")
+      .repeatable();
+  work.option("--max", "N", request.max, count_between(1, UINT64_MAX), "Stop after N deliveries");
+  work.flag("-f,--follow", request.follow, "Wait for new jobs, until interrupted");
+  work.footer(
+      "The command reads the job's value from standard input. Exit code 0 finishes the job, 65 "
+      "rejects it for good, and any other has it retried.");
+  on_connection(work, [&request](const Connection& connection) {
+    return QueueWorker(request, connection).run();
+  });
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,108 @@
+// The dialogs that create, change and delete a queue, and resend its dead letters.
+import { queuePath, request } from './api.js';
+import { h, select, warning } from './dom.js';
+import { confirmAction, openForm } from './form.js';
+import { count } from './format.js';
+import { settingForm } from './settings.js';
+import { settingValue } from './units.js';
+
+/** @typedef {import('./api.js').Queue} Queue */
+
+const DEAD_LETTERS = 'errors.deadletterqueue.topic.name';
+
+export function createQueue() {
+  const name = h('input', { name: 'name', required: '', autocomplete: 'off', placeholder: 'mail' });
+  const topic = h('input', { name: 'topic', required: '', autocomplete: 'off' });
+  const letters = h('input', { name: 'letters', autocomplete: 'off' });
+  const start = select('start', [['earliest', 'The first record'], ['latest', 'New records'], ['time', 'A time']]);
+  const time = h('input', { name: 'time', type: 'datetime-local', step: '1', required: '' });
+  openForm('Create a queue', 'Create', {
+    Name: name,
+    Topic: topic,
+    'Start at': start,
+    [`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`]: time,
+    'Back-off, which doubles with each retry': h('input', { name: 'backoff', value: '1s', required: '', autocomplete: 'off' }),
+    Deliveries: h('input', { name: 'deliveries', type: 'number', min: '2', max: '32767', value: '5', required: '' }),
+    'Dead-letter topic (optional)': letters,
+  }, async (values) => {
+    const queue = values.name.trim();
+    await request('v1/queues', {
+      method: 'POST',
+      body: {
+        name: queue,
+        topics: [values.topic.trim()],
+        start: values.start,
+        time: values.time && new Date(values.time).toISOString(),
+        config: {
+          'share.redelivery.backoff.ms': settingValue('share.redelivery.backoff.ms', values.backoff),
+          'share.delivery.count.limit': values.deliveries,
+          [DEAD_LETTERS]: values.letters.trim() || null,
+        },
+      },
+    });
+    location.hash = `#/queues/${encodeURIComponent(queue)}`;
+  }, h('div', { class: 'muted' }, 'Missing topics are created.'));
+  // The name suggests the topics, until the user types there.
+  name.addEventListener('input', () => {
+    topic.defaultValue = name.value.trim();
+    letters.defaultValue = topic.defaultValue && `${topic.defaultValue}-dead`;
+  });
+  const update = () => {
+    time.disabled = start.value !== 'time';
+    time.parentElement?.toggleAttribute('hidden', time.disabled);
+  };
+  start.addEventListener('input', update);
+  update();
+}
+
+/** @type {(queue: string, setting: import('./api.js').Setting, done: (text: string) => void) => void} */
+export function editQueueSetting(queue, setting, done) {
+  settingForm('queue', setting, 'Save', async (config) => {
+    const apply = async () => {
+      await request(`${queuePath(queue)}/config`, { method: 'POST', body: { config } });
+      done(`Saved ${setting.name}.`);
+    };
+    if (setting.name !== DEAD_LETTERS || !setting.value || config[DEAD_LETTERS]) return apply();
+    return {
+      content: [warning('Jobs that fail for good will be skipped, and so will those that are not copied yet.')],
+      action: 'Stop keeping dead letters',
+      apply,
+    };
+  });
+}
+
+/** @type {(queue: Queue, done: (text: string) => void) => void} */
+export function resendDeadLetters(queue, done) {
+  const refused = select('refused', [['stop', 'Stop'], ['skip', 'Skip it']]);
+  openForm(`Resend the dead letters of ${queue.name}`, 'Resend', { 'If a topic refuses a job': refused }, async (values) => {
+    const total = { resent: 0, skipped: 0 };
+    /** @type {{remaining: number, ends?: number[]}} */
+    let last = { remaining: Infinity };
+    while (last.remaining > 0) {
+      const step = await request(`${queuePath(queue.name)}/resend`,
+        { method: 'POST', body: { ends: last.ends, skip_refused: values.refused === 'skip' } });
+      if (!step.resent && !step.skipped && step.remaining >= last.remaining) {
+        throw new Error(`Another resend holds the last ${count(step.remaining)}. Try again in 30 seconds.`);
+      }
+      total.resent += step.resent;
+      total.skipped += step.skipped;
+      last = step;
+    }
+    done(`Resent: ${count(total.resent)}.${total.skipped ? ` Skipped: ${count(total.skipped)}.` : ''}`);
+  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'));
+}
+
+/** @param {Queue} queue */
+export function deleteQueue({ name, workers }) {
+  confirmAction(`Delete ${name}`, {
+    content: [
+      h('div', {}, 'This deletes the settings of the queue, and forgets which jobs are finished. No topic is deleted.'),
+      workers ? warning('The queue has workers. Stop them first, or the change is refused.') : '',
+    ],
+    action: 'Delete queue',
+    apply: async () => {
+      await request(queuePath(name), { method: 'DELETE' });
+      location.hash = '#/queues';
+    },
+  });
+}

@@ -1,0 +1,42 @@
+// Creates, alters and deletes queues. A change has several steps, and can be repeated after a failure.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "stream/api/service.hpp"
+#include "stream/client/offset_reset.hpp"
+
+namespace varve::inline v0::stream {
+
+struct VARVE_EXPORT QueueChange {
+  enum class Kind : std::uint8_t { create, alter, remove };
+
+  Kind kind = Kind::create;
+  std::string name{};
+  std::vector<ConfigChange> settings{};
+  std::vector<std::string> topics{};      // only to create
+  ResetTarget start{};                    // likewise
+  std::vector<std::string> new_topics{};  // the only topics that it may create
+
+  std::string dead_letter_topic() const;  // empty unless it sets one
+  // Those of `topics` and the dead-letter topic that this node does not know.
+  std::vector<std::string> missing_topics(const Catalog& catalog) const;
+};
+
+struct QueueChanged {
+  Status status{};
+  bool existed = false;  // the reason why a creation has failed
+  std::vector<std::string> created_topics{};
+};
+
+using TopicCreator = std::function<void(CreateTopicRequest, Done<TopicResult>)>;
+
+// A new queue has only the given settings, except that it reads committed records by default.
+// `done` is called as by Service, which must live until then.
+VARVE_EXPORT void change_queue(Service& service, QueueChange change, TopicCreator create_topic,
+                               Done<QueueChanged> done);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,236 @@
+#include "stream/client/queue_resend.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/base/executor.hpp"
+#include "stream/client/acquired_records.hpp"
+#include "stream/share/dead_letter_headers.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+// The job in a dead letter. It borrows from the letter.
+struct DeadJob {
+  explicit DeadJob(const RecordView& letter) {
+    for (const Header& header : letter.headers) {
+      const std::string_view value = text(header.value.value_or(Bytes()));
+      if (header.name == dead_letter_header::group) group = value;
+      if (header.name == dead_letter_header::topic) topic = value;
+      if (header.name == dead_letter_header::partition)
+        std::from_chars(value.data(), value.data() + value.size(), partition);
+      if (!header.name.starts_with(dead_letter_header::prefix)) headers.push_back(header);
+    }
+  }
+
+  std::string_view group;
+  std::string_view topic;
+  std::uint32_t partition = 0;
+  std::vector<Header> headers;
+};
+
+// For one step it is a member of the resend group, and takes letters from one partition. Its own
+// steps run one at a time.
+class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResender> {
+ public:
+  DeadLetterResender(Service& service, ResendStep step, Done<ResendResult> done)
+      : service_(service),
+        step_(std::move(step)),
+        targets_(step_.queue.topics()),
+        member_{.group = resend_group_of(step_.queue.name),
+                .member = fmt::format("{:016x}", service.options().environment->random()),
+                .topics = std::vector{step_.queue.dead_letter_topic},
+                .session_timeout = GroupSettings().lock_duration,
+                .client_id = "resend",
+                .client_host = "in-process"},
+        done_(std::move(done)),
+        result_{.ends = step_.ends} {}
+
+  void begin() {
+    const std::string& name = step_.queue.dead_letter_topic;
+    if (name.empty()) return finish({Errc::invalid_request, "the queue has no dead-letter topic"});
+    if (!group_settings(service_.catalog(), step_.queue.name).copies_dead_letters)
+      return finish({Errc::invalid_request,
+                     "the queue's dead letters do not contain their jobs, because "
+                     "errors.deadletterqueue.copy.record.enable is false"});
+    const TopicPtr topic = service_.catalog().topic(name);
+    if (!topic)
+      return finish({Errc::unknown_topic_or_partition,
+                     fmt::format("the dead-letter topic '{}' does not exist", name)});
+    from_.topic = topic->id;
+    measure(&DeadLetterResender::choose_partition);
+  }
+
+ private:
+  template <class T>
+  Done<std::remove_cvref_t<T>> next(void (DeadLetterResender::*step)(T)) {
+    return std::bind_front(step, shared_from_this());
+  }
+  void measure(void (DeadLetterResender::*step)(const QueueDescription&)) {
+    describe_dead_letters(service_, step_.queue.name, step_.queue.dead_letter_topic, next(step));
+  }
+  void note(const Status& status) {
+    if (result_.status.ok()) result_.status = status;
+  }
+  void finish(const Status& status) {
+    note(status);
+    done_(std::move(result_));
+  }
+
+  std::int64_t end_of(std::int32_t partition) const {
+    const auto index = static_cast<std::size_t>(partition);
+    return index < result_.ends.size() ? std::max<std::int64_t>(result_.ends[index], 0) : 0;
+  }
+  std::int64_t remaining_in(const QueuePartition& one) const {
+    return std::max<std::int64_t>(std::min(one.lag, end_of(one.id.partition) - one.start), 0);
+  }
+
+  Status count_remaining(const QueueDescription& letters) {
+    if (!letters.status.ok()) return letters.status;
+    for (const QueuePartition& one : letters.partitions)
+      if (!one.status.ok()) return one.status;
+    if (result_.ends.empty())
+      for (const QueuePartition& one : letters.partitions) result_.ends.push_back(one.end);
+    result_.remaining = 0;
+    for (const QueuePartition& one : letters.partitions) result_.remaining += remaining_in(one);
+    return {};
+  }
+
+  void choose_partition(const QueueDescription& letters) {
+    if (const Status status = count_remaining(letters); !status.ok()) return finish(status);
+    for (const QueuePartition& one : letters.partitions) {
+      const std::int64_t available = remaining_in(one) - one.jobs.value_or(ShareJobs()).running;
+      wanted_ = static_cast<std::int32_t>(
+          std::min<std::int64_t>({available, step_.letters_max, ResendStep::letters_limit}));
+      if (wanted_ <= 0) continue;
+      from_.partition = one.id.partition;
+      return service_.send(member_, next(&DeadLetterResender::on_joined));
+    }
+    finish({});
+  }
+
+  void on_joined(const ShareHeartbeatResult& joined) {
+    if (!joined.status.ok()) return finish(joined.status);
+    // A letter must not be given up because resending it was interrupted.
+    const GroupSettings defaults{.start = ListOffset::earliest, .deliveries_max = INT16_MAX};
+    session_ =
+        std::make_shared<ShareSession>(service_, service_, member_.group, member_.member, defaults);
+    session_->fetch({{from_}, Millis(1000), wanted_, true}, next(&DeadLetterResender::on_fetched));
+  }
+
+  void on_fetched(ShareFetchResult fetched) {
+    note({fetched.error});
+    std::vector<ProduceRequest> jobs;
+    for (ShareFetched& one : fetched.items) {
+      note(one.status);
+      AcquiredRecords letters({}, std::move(one));
+      if (const Result<void> read = make_jobs(letters, jobs); !read) note(to_status(read.error()));
+      letters.give_back(verdicts_);
+    }
+    const Gather<ProduceResult> all(jobs.size(), next(&DeadLetterResender::on_appended));
+    for (std::size_t i = 0; i < jobs.size(); ++i) service_.produce(std::move(jobs[i]), all.slot(i));
+  }
+
+  // Each job is a batch, so that one that its topic refuses does not hold back the others.
+  Result<void> make_jobs(AcquiredRecords& letters, std::vector<ProduceRequest>& jobs) {
+    constexpr std::size_t step_bytes = 4u << 20;  // the fetch may have been compressed
+    for (std::size_t size = 0; size < step_bytes;) {
+      VARVE_TRY_ASSIGN(const auto letter, letters.next(verdicts_));
+      if (!letter) break;
+      const RecordView& record = letter->record;
+      const auto offset = static_cast<std::int64_t>(record.offset.value);
+      const DeadJob job(record);
+      if (offset >= end_of(from_.partition)) {
+        judge(offset, ShareVerdict::undo);
+        break;
+      }
+      if (job.group != step_.queue.name || (!record.key && !record.value && job.headers.empty())) {
+        skip(offset);
+        continue;
+      }
+      const TopicPtr topic = std::ranges::count(targets_, job.topic) != 0
+                                 ? service_.catalog().topic(job.topic)
+                                 : nullptr;
+      if (!topic) {
+        refuse(offset, {Errc::invalid_request, "the queue does not read the topic of its job"});
+        continue;
+      }
+      const Record copy{record.key, record.value, job.headers};
+      auto batch = encode_batch({&copy, 1}, service_.options().environment->now());
+      if (!batch) {
+        refuse(offset, to_status(batch.error()));
+        continue;
+      }
+      size += batch->size();
+      const auto partition = static_cast<std::int32_t>(job.partition % topic->partitions.size());
+      jobs.push_back(make_produce_request({topic->name, partition}, *std::move(batch), Ack::disk));
+      sent_.push_back(offset);
+    }
+    return {};
+  }
+
+  void judge(std::int64_t offset, ShareVerdict verdict) {
+    verdicts_.push_back({from_, {{offset, offset + 1, verdict}}});
+  }
+  void skip(std::int64_t offset) {
+    ++result_.skipped;
+    judge(offset, ShareVerdict::accept);
+  }
+  void refuse(std::int64_t offset, const Status& why) {
+    const bool is_final = !is_retriable(why.code) && why.code != Errc::broker_not_available;
+    if (is_final && step_.skips_refused) return skip(offset);
+    judge(offset, ShareVerdict::undo);
+    note({why.code,
+          fmt::format("the dead letter at offset {} of partition {} was not resent: {}; {}", offset,
+                      from_.partition, why.message.empty() ? why.error().message() : why.message,
+                      is_final ? "fix that, or skip refused letters" : "try again")});
+  }
+
+  void on_appended(const std::vector<ProduceResult>& results) {
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (!results[i].status.ok()) {
+        refuse(sent_[i], results[i].status);
+        continue;
+      }
+      ++result_.resent;
+      judge(sent_[i], ShareVerdict::accept);
+    }
+    session_->close(std::move(verdicts_), next(&DeadLetterResender::on_finished));
+  }
+
+  void on_finished(const ItemErrors& stored) {
+    for (const Errc error : stored.items)
+      if (error != Errc::none)
+        note({error, "the progress was not stored, so the next attempt may repeat jobs"});
+    member_.epoch = ShareHeartbeat::leave;
+    service_.send(member_, next(&DeadLetterResender::on_left));
+  }
+
+  void on_left(const ShareHeartbeatResult& /*left*/) { measure(&DeadLetterResender::conclude); }
+  void conclude(const QueueDescription& letters) { finish(count_remaining(letters)); }
+
+  Service& service_;
+  const ResendStep step_;
+  const std::vector<std::string> targets_;
+  ShareHeartbeat member_;
+  const Done<ResendResult> done_;
+  ResendResult result_;
+  ShareId from_;
+  std::int32_t wanted_ = 0;
+  std::shared_ptr<ShareSession> session_;
+  std::vector<ShareVerdicts> verdicts_;
+  std::vector<std::int64_t> sent_;  // the letter of each job that is being appended
+};
+
+}  // namespace
+
+void resend_dead_letters(Service& service, ResendStep step, Done<ResendResult> done) {
+  std::make_shared<DeadLetterResender>(service, std::move(step), std::move(done))->begin();
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,155 @@
+#include "stream/client/queue_status.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/base/executor.hpp"
+#include "stream/base/features.hpp"
+#include "stream/client/group_lag.hpp"
+#include "stream/client/topic_replication.hpp"
+#include "stream/share/group_settings.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+// A partition that the group does not have yet is read from its first record.
+QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
+                                       const PartitionDescription& log, bool starts_at_end) {
+  if (!log.status.ok()) return {log.id, log.status};
+  const auto found = std::ranges::lower_bound(known, log.id, {}, &ShareProgress::partition);
+  ShareProgress progress = found != known.end() && found->partition == log.id
+                               ? *found
+                               : ShareProgress{log.id, 0, 0, 0, ShareJobs()};
+  if (progress.start < 0) progress.start = progress.end = starts_at_end ? log.high_watermark : 0;
+  return {log.id,
+          {},
+          std::max(progress.start, log.log_start_offset),
+          log.high_watermark,
+          share_lag(progress, log),
+          progress.jobs_in(log.log_start_offset, log.high_watermark)};
+}
+
+void measure_queue_topics(Service& service, const std::set<std::string>& topics,
+                          std::vector<ShareProgress> known, bool starts_at_end,
+                          Done<std::vector<QueuePartition>> done) {
+  DescribePartitions request;
+  for (const std::string& name : topics)
+    if (const TopicPtr topic = service.catalog().topic(name))
+      for (TopicPartition& id : partitions_of(*topic)) request.partitions.push_back(std::move(id));
+  service.send(std::move(request),
+               [known = std::move(known), starts_at_end,
+                done = std::move(done)](const std::vector<PartitionDescription>& logs) {
+                 std::vector<QueuePartition> all;
+                 all.reserve(logs.size());
+                 for (const PartitionDescription& log : logs)
+                   all.push_back(measure_queue_partition(known, log, starts_at_end));
+                 done(std::move(all));
+               });
+}
+
+// It comes last, so a letter that is copied meanwhile is counted twice rather than not at all.
+void add_dead_letter_count(Service& service, QueueDescription queue, Done<QueueDescription> done) {
+  const std::string name = queue.name;
+  const std::string topic = queue.dead_letter_topic;
+  if (topic.empty()) return done(std::move(queue));
+  describe_dead_letters(
+      service, name, topic,
+      [queue = std::move(queue), done = std::move(done)](const QueueDescription& letters) mutable {
+        queue.dead_letters = letters.status.ok() ? letters.counts().lag : -1;
+        done(std::move(queue));
+      });
+}
+
+void describe_one_queue(Service& service, const std::string& name, Done<QueueDescription> done) {
+  service.send(DescribeShareGroup{name}, [&service, name,
+                                          done = std::move(done)](ShareGroupDescription group) {
+    if (group.status.code == Errc::group_id_not_found) return done({name, unknown_queue(name)});
+    if (!group.status.ok()) return done({name, std::move(group.status)});
+    const GroupSettings settings = group_settings(service.catalog(), name);
+    QueueDescription queue{.name = name,
+                           .workers = static_cast<std::int32_t>(group.members.size()),
+                           .dead_letter_topic = settings.dead_letter_topic,
+                           .settings = describe_share_config(service.catalog(), name)};
+    std::set<std::string> topics;
+    for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
+    measure_queue_topics(
+        service, topics, std::move(group.progress), settings.start == ListOffset::latest,
+        [&service, queue = std::move(queue), done](std::vector<QueuePartition> measured) mutable {
+          queue.partitions = std::move(measured);
+          add_dead_letter_count(service, std::move(queue), done);
+        });
+  });
+}
+
+void add_queue_names(Service& service, const ListGroupPage& page, Listing<std::string> names,
+                     Done<Listing<std::string>> done) {
+  service.send(page, [&service, names = std::move(names),
+                      done = std::move(done)](const Listing<GroupDescription>& groups) mutable {
+    if (groups.error != Errc::none) return done({groups.error});
+    for (const GroupDescription& one : groups.items)
+      if (one.protocol_type == "share" && !one.group.starts_with(resend_group_prefix))
+        names.items.push_back(one.group);
+    if (groups.items.size() < ListGroupPage::size) return done(std::move(names));
+    add_queue_names(service, ListGroupPage::after(groups.items.back().group), std::move(names),
+                    std::move(done));
+  });
+}
+
+}  // namespace
+
+std::vector<std::string> QueueDescription::topics() const {
+  std::vector<std::string> names;
+  for (const QueuePartition& one : partitions)
+    if (names.empty() || names.back() != one.id.topic) names.push_back(one.id.topic);
+  return names;
+}
+
+QueueCounts QueueDescription::counts() const {
+  QueueCounts sum{0, 0, 0, 0, 0, 0};
+  bool knows_jobs = true;
+  for (const QueuePartition& one : partitions) {
+    if (!one.status.ok()) return {};
+    knows_jobs = knows_jobs && one.jobs.has_value();
+    const ShareJobs jobs = one.jobs.value_or(ShareJobs());
+    sum.ready += jobs.ready;
+    sum.running += jobs.running;
+    sum.delayed += jobs.delayed;
+    sum.uncopied += jobs.dead;
+    sum.lag += one.lag;
+  }
+  sum.dead = dead_letters < 0 ? -1 : dead_letters + sum.uncopied;
+  return knows_jobs ? sum : QueueCounts{.lag = sum.lag};
+}
+
+Status unknown_queue(const std::string& name) {
+  return {Errc::group_id_not_found, fmt::format("there is no queue '{}'", name)};
+}
+
+void describe_queues(Service& service, const std::vector<std::string>& names,
+                     Done<std::vector<QueueDescription>> done) {
+  const Gather<QueueDescription> all(names.size(), std::move(done));
+  for (std::size_t i = 0; i < names.size(); ++i) describe_one_queue(service, names[i], all.slot(i));
+}
+
+void list_queues(Service& service, const std::string& from, Done<Listing<std::string>> done) {
+  if (!service.catalog().supports(Feature::share_groups)) return done({});
+  add_queue_names(service, {from}, {}, std::move(done));
+}
+
+void describe_dead_letters(Service& service, const std::string& queue, const std::string& topic,
+                           Done<QueueDescription> done) {
+  service.send(DescribeShareGroup{resend_group_of(queue)},
+               [&service, topic, done = std::move(done)](ShareGroupDescription group) {
+                 if (!group.status.ok() && group.status.code != Errc::group_id_not_found)
+                   return done({.status = std::move(group.status)});
+                 measure_queue_topics(service, {topic}, std::move(group.progress), false,
+                                      [done](std::vector<QueuePartition> measured) {
+                                        done({.partitions = std::move(measured)});
+                                      });
+               });
+}
+
+}  // namespace varve::inline v0::stream

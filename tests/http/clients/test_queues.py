@@ -1,0 +1,256 @@
+"""Queues over HTTP and in the command, with ACLs and audit. A cluster runs this suite too."""
+
+import json
+import os
+import signal
+import subprocess
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from common import GatewayTest, basic
+from test_changes import SETTINGS
+from varve_cluster import json_lines
+from varve_server import TIMEOUT, Server, wait_until
+
+BACKOFF, LETTERS = "share.redelivery.backoff.ms", "errors.deadletterqueue.topic.name"
+REJECT = ("sh", "-c", "exit 65")
+
+
+class QueueTest(GatewayTest):
+    """Each test has a queue, a topic and a dead-letter topic, which are named after it."""
+
+    headers = basic("admin")
+
+    def setUp(self):
+        self.name = self.id().split(".")[-1]
+        self.dead, self.queue = self.name + "-dead", "/v1/queues/" + self.name
+
+    def start(self, words, *command, user="admin"):
+        login = {"VARVE_USER": user, "VARVE_PASSWORD": user + " secret",
+                 "VARVE_BROKER": self.server.address}
+        arguments = [*words.replace("NAME", self.name).split(), "--timeout", "1min"]
+        process = self.enterContext(subprocess.Popen(
+            [os.environ["VARVE"], *arguments, *(("--", *command) if command else ())], text=True,
+            env={**os.environ, **login}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        return process
+
+    def varve(self, words, *command, status=0, **options):
+        """Returns the output, or after a failure the errors."""
+        process = self.start(words, *command, **options)
+        output, errors = process.communicate(timeout=TIMEOUT)
+        self.assertEqual(process.returncode, status, errors)
+        return errors if status else output
+
+    def jobs(self):
+        queue = self.call("GET", self.queue)
+        return [queue[state] for state in ("ready", "running", "delayed", "dead")]
+
+    def with_dead_letters(self, values):
+        self.varve("queue create NAME --dead-letters NAME-dead")
+        self.produce(self.name, values)
+        self.varve("queue work NAME", *REJECT)
+
+    def add_letters(self, count, topic=None, group=None):
+        origin = {"topic": topic or self.name, "group": group or self.name}
+        headers = [{"name": "__dlq.errors." + key, "value": text} for key, text in origin.items()]
+        self.call("POST", f"/v1/topics/{self.dead}/records",
+                  [{"value": str(i), "headers": headers} for i in range(count)])
+
+    def audited(self):
+        return [(one["action"], one["details"]) for one in self.server.events("audit")
+                if one["resource"] == self.name and one["action"] != "create_acl"]
+
+
+class Queues(QueueTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(Server(SETTINGS))
+
+    def test_jobs_are_counted_by_state(self):
+        body = {"name": self.name, "config": {BACKOFF: 3600000, LETTERS: self.dead}}
+        self.assertEqual(self.call("POST", "/v1/queues", body, status=201)["created_topics"],
+                         [self.name, self.dead])
+        self.refused(409, "queue_exists", "POST", "/v1/queues", body)
+        self.produce(self.name, ["0", "1", "1", "65", "65", "65", *["wait"] * 5])
+        self.varve("queue work NAME --max 6", "sh", "-c", 'exit "$(cat)"')
+        worker = self.start("queue work NAME", "sh", "-c",
+                            "echo $$; exec sleep 600 >/dev/null 2>&1")
+        job = int(worker.stdout.readline())
+        wait_until(lambda: self.call("GET", self.queue)["uncopied"] == 0, "the copies")
+        self.assertEqual(self.jobs(), [4, 1, 2, 3])
+        [row] = [one for one in json_lines(self.varve("queue list --json"))
+                 if one["queue"] == self.name]
+        row["name"] = row.pop("queue")
+        self.assertIn(row, self.call("GET", "/v1/queues")["queues"])
+        self.refused(409, "non_empty_group", "DELETE", self.queue)
+        worker.terminate()
+        os.kill(job, signal.SIGTERM)
+        self.assertEqual(worker.wait(TIMEOUT), -signal.SIGTERM)
+        self.assertEqual(self.jobs(), [5, 0, 2, 3])
+        self.assertIn("cannot run", self.varve("queue work NAME", "./missing", status=3))
+        self.assertEqual(self.varve("queue work NAME --max 1", "printenv", "VARVE_JOB_DELIVERY"),
+                         "1\n")
+
+    def test_start_and_settings(self):
+        self.create(self.name, 2)
+        self.call("POST", f"/v1/topics/{self.name}/records?partition=1",
+                  [{"value": "v", "timestamp": 1000 * i} for i in range(5)])
+        for start, ready in (({"start": "latest"}, 0), ({"start": "time", "time": 3000}, 2)):
+            self.call("POST", "/v1/queues", {"name": self.name, **start}, status=201)
+            self.assertEqual(self.jobs()[0], ready)
+            self.call("DELETE", self.queue, status=204)
+        self.refused(404, "unknown_queue", "GET", self.queue)
+        self.varve("queue create NAME --backoff 1s --deliveries 3")
+        self.varve("queue create NAME --if-not-exists --from end")
+        self.varve("queue alter NAME --lock 1min --reset " + BACKOFF)
+        self.call("POST", self.queue + "/config", {"config": {LETTERS: self.dead}})
+        queue = json.loads(self.varve("queue describe NAME --json"))
+        self.assertEqual((queue["ready"], queue["configs"]), (5, {
+            "share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed",
+            "share.delivery.count.limit": "3", "share.record.lock.duration.ms": "60000",
+            LETTERS: self.dead}))
+        self.assertEqual(self.audited()[-4:], [
+            ("delete_queue", ""),
+            ("create_queue",
+             f"topics={self.name} start=earliest share.delivery.count.limit=3 {BACKOFF}=1000"),
+            ("alter_queue", f"-{BACKOFF} share.record.lock.duration.ms=60000"),
+            ("alter_queue", f"{LETTERS}={self.dead}")])
+
+    def test_a_mistake_creates_nothing(self):
+        for body in ({"config": {BACKOFF: -1}}, {"config": {"no": 1}}, {"topics": ["a b"]},
+                     {"config": {LETTERS: self.name}}, {"topics": []}, {"start": "soon"},
+                     {"time": 1}, {"name": "__resend.a"}, {"name": ""}):
+            self.call("POST", "/v1/queues", {"name": self.name, **body}, status=400)
+        self.call("GET", "/v1/topics/" + self.name, status=404)
+        self.assertIn("no queue", self.varve("queue alter NAME --backoff 1s", status=3))
+        self.create(self.name)
+        self.varve("group reset NAME --topic NAME --to start")
+        for words in ("create", "delete"):
+            self.assertIn("is a consumer group", self.varve(f"queue {words} NAME", status=3))
+
+    def test_a_reset_keeps_the_type_that_the_settings_show(self):
+        group = "/v1/groups/" + self.name
+        self.varve("queue create NAME")
+        self.produce(self.name, ["a", "b", "c"])
+
+        def reset_over_http(target):
+            plan = self.call("POST", group + "/reset/preview", {"topic": self.name, **target})
+            self.call("POST", group + "/reset", plan, status=204)
+
+        for reset in (lambda: self.varve("group reset NAME --topic NAME --to 1"),
+                      lambda: reset_over_http({"to": "offset", "offset": 1})):
+            self.call("DELETE", group, status=204)
+            reset()
+            self.assertEqual(self.varve("queue work NAME", "cat"), "bc")
+        reset_over_http({"to": "shift", "shift": -1})
+        self.assertEqual(self.varve("queue work NAME", "cat"), "c")
+        self.assertEqual(self.audited()[-1], ("reset_group", f"{self.name}/0=2"))
+
+    def test_a_letter_returns_once_as_it_was(self):
+        self.create(self.name, 2)
+        self.varve("queue create NAME --dead-letters NAME-dead")
+        job = {"key": "k", "value": "v", "headers": [{"name": "h", "value": "x"}]}
+        self.call("POST", f"/v1/topics/{self.name}/records?partition=1", [job, job])
+        self.varve("queue work NAME", *REJECT)
+        step = self.call("POST", self.queue + "/resend", {"max": 1})
+        self.assertEqual(step, {"resent": 1, "skipped": 0, "remaining": 1, "ends": [2]})
+        self.varve("queue work NAME", *REJECT)
+        step = self.call("POST", self.queue + "/resend", {"ends": step["ends"]})
+        self.assertEqual((step["resent"], step["remaining"], self.jobs()), (1, 0, [1, 0, 0, 1]))
+        records = self.page(self.name, partition=1)["records"]
+        self.assertEqual([{key: one[key] for key in job} for one in records], [job] * 4)
+        self.assertEqual(self.audited()[-1],
+                         ("resend_dead_letters", f"from={self.dead} resent=1 skipped=0"))
+
+    def test_concurrent_resends_share_many_letters(self):
+        self.varve("queue create NAME --dead-letters NAME-dead")
+        self.add_letters(600)
+        self.add_letters(2, group="another")
+        with ThreadPoolExecutor(2) as pool:
+            done = [json.loads(one) for one in pool.map(self.varve, ["queue resend NAME --json"] * 2)]
+        self.assertEqual([sum(one[key] for one in done) for key in ("resent", "skipped")], [600, 2])
+        self.assertEqual(self.jobs(), [600, 0, 0, 0])
+
+    def test_a_refused_letter_is_kept_unless_it_is_skipped(self):
+        self.with_dead_letters(["x" * 2000, "small"])
+        self.varve("topic alter NAME --config max.message.bytes=1000")
+        self.create(self.name + "-other")
+        self.add_letters(1, topic=self.name + "-other")
+        for _ in range(6):  # more often than a job is delivered
+            self.call("POST", self.queue + "/resend", status=400)
+        self.assertEqual(self.jobs(), [1, 0, 0, 2])
+        self.varve("topic alter NAME --reset max.message.bytes")
+        self.assertIn("does not read the topic", self.varve("queue resend NAME", status=3))
+        self.assertEqual(self.varve("queue resend NAME --skip-refused"),
+                         "resent 0 dead letters, skipped 1\n")
+        self.assertEqual((self.jobs(), self.values(self.name + "-other")), ([2, 0, 0, 0], []))
+
+    def test_a_long_job_keeps_its_lock(self):
+        self.varve("queue create NAME --lock 2s")
+        self.produce(self.name, ["x" * 500000])  # more than a pipe holds
+        self.assertEqual(self.varve("queue work NAME --max 1", "sh", "-c", "sleep 3; wc -c").strip(),
+                         "500000")
+        self.assertEqual(self.jobs(), [0, 0, 0, 0])
+
+    def test_each_permission_is_needed(self):
+        alice = basic("alice")
+
+        def grant_in_turn(words, request, *permissions):
+            for permission in permissions:
+                self.assertIn("needs an ACL", self.varve(words, status=3, user="alice"))
+                self.call(*request, alice, status=403)
+                self.varve("acl create --principal alice --operation " + permission)
+
+        self.assertEqual(self.call("GET", "/v1/queues", None, alice)["queues"], [])
+        grant_in_turn("queue create NAME --dead-letters NAME-dead",
+                      ("POST", "/v1/queues", {"name": self.name, "config": {LETTERS: self.dead}}),
+                      "alter-configs --group NAME", "read --group NAME", "read --topic NAME",
+                      "write --topic NAME-dead", "create --topic NAME", "create --topic NAME-dead")
+        self.varve("queue create NAME --dead-letters NAME-dead", user="alice")
+        self.produce(self.name, ["a"])
+        self.varve("queue work NAME", *REJECT, user="alice")
+        grant_in_turn("queue resend NAME", ("POST", self.queue + "/resend", {}),
+                      "read --topic NAME-dead", "write --topic NAME")
+        self.assertEqual(self.varve("queue resend NAME", user="alice"), "resent 1 dead letter\n")
+        self.varve("acl create --principal alice --deny --operation all --topic NAME "
+                   "--topic NAME-dead")
+        queue = self.call("GET", self.queue, None, alice)
+        self.assertEqual([queue[key] for key in ("topics", "dead_letter_topic", "dead")],
+                         [[], None, None])
+        grant_in_turn("queue delete NAME", ("DELETE", self.queue, None), "delete --group NAME")
+        self.varve("queue delete NAME", user="alice")
+        groups = [one["name"] for one in self.call("GET", "/v1/groups")["groups"]]
+        self.assertEqual([one for one in groups if one.endswith(self.name)], [])
+
+
+class Faults(QueueTest):
+    def setUp(self):
+        super().setUp()
+        self.serve(SETTINGS)
+
+    def test_a_worker_and_the_resent_letters_outlast_a_kill(self):
+        self.with_dead_letters(["a\n", "b\n"])
+        worker = self.start("queue work NAME --follow", "cat")
+        self.varve("queue resend NAME --max 1")
+        self.assertEqual(worker.stdout.readline(), "a\n")
+        wait_until(lambda: self.jobs() == [0, 0, 0, 1], "the acknowledgement")
+        self.server.kill()
+        self.server.start()
+        self.assertEqual(self.varve("queue resend NAME"), "resent 1 dead letter\n")
+        self.assertEqual(worker.stdout.readline(), "b\n")
+
+    def test_a_full_disk_loses_no_letter(self):
+        self.with_dead_letters(["x" * 900000] * 3)
+        self.server.limit_file_size(3 << 20)
+        self.call("POST", self.queue + "/resend", status=503)
+        self.server.kill()
+        self.server.start()
+        self.varve("queue resend NAME")
+        ready, _, _, dead = self.jobs()
+        self.assertEqual((ready >= 3, dead), (True, 0))
+
+
+if __name__ == "__main__":
+    unittest.main()
