@@ -101,7 +101,8 @@ void ShareCoordinator::set_rules(Iterator entry, ShareRetryRules rules) {
 }
 
 void ShareCoordinator::report(Findings& all) const {
-  if (table_.refusal() != Errc::none || !context_.supports(Feature::share_backlogs)) return;
+  if (table_.refusal() != Errc::none) return;
+  const bool has_budget = context_.supports(Feature::share_backlogs);
   std::vector<std::string> names;
   {
     const std::lock_guard lock(mutex_);
@@ -113,7 +114,8 @@ void ShareCoordinator::report(Findings& all) const {
     const std::lock_guard lock(mutex_);
     const auto entry = entries_.find(name);
     if (entry == entries_.end()) continue;
-    const std::int64_t most = waiting_max(*entry, rules);
+    const std::int64_t most =
+        has_budget ? waiting_max(*entry, rules) : entry->second.group.locks_max();
     std::vector<ShareProgress> full = entry->second.group.progress();
     std::erase_if(full, [most](const ShareProgress& one) {
       return !one.jobs || one.jobs->delayed + one.jobs->dead < most;
@@ -121,15 +123,15 @@ void ShareCoordinator::report(Findings& all) const {
     if (full.empty()) continue;
     const TopicPartition& first = full.front().partition;
     const ShareJobs jobs = full.front().jobs.value_or(ShareJobs());
+    const char* limit = "the group's share.partition.max.waiting.records";
+    if (jobs.delayed + jobs.dead < rules.waiting_max) limit = "groups.memory_bytes";
+    if (!has_budget) limit = "the group's share.partition.max.record.locks, or finish the upgrade";
     all.emplace_back(
         queue_full,
         fmt::format("the share group '{}' delivers no new jobs in {} of its partitions: partition "
                     "{} of '{}' has {} delayed jobs and {} uncopied dead letters",
                     name, full.size(), first.partition, first.topic, jobs.delayed, jobs.dead),
-        fmt::format("repair what makes the jobs or their copies fail, or raise {}",
-                    jobs.delayed + jobs.dead < rules.waiting_max
-                        ? "groups.memory_bytes"
-                        : "the group's share.partition.max.waiting.records"),
+        fmt::format("repair what makes the jobs or their copies fail, or raise {}", limit),
         FindingScope{first.topic, first.partition, name});
   }
 }
@@ -247,6 +249,8 @@ ShareGroupDescription ShareCoordinator::handle(const DescribeShareGroup& request
   const ShareGroup& group = entries_.at(request.group).group;
   ShareGroupDescription description = group.members().describe();
   description.progress = group.progress();
+  if (!context_.supports(Feature::share_backlogs))
+    for (ShareProgress& one : description.progress) one.jobs.reset();
   return description;
 }
 

@@ -26,10 +26,8 @@ bool ShareGroup::is_unused() const {
 std::vector<ShareProgress> ShareGroup::progress() const {
   std::vector<ShareProgress> all;
   all.reserve(partitions_.size());
-  for (const auto& [id, partition] : partitions_) {
+  for (const auto& [id, partition] : partitions_)
     all.emplace_back(partition.progress()).partition = {topics_.at(id.topic), id.partition};
-    if (!context_.supports(Feature::share_backlogs)) all.back().jobs.reset();
-  }
   std::ranges::sort(all, {}, &ShareProgress::partition);
   return all;
 }
@@ -131,6 +129,7 @@ void ShareGroup::end_watches(Deferred& after) {
 
 void ShareGroup::locate(LocateShares request, Done<LocateShares::Reply> done, Deferred& after) {
   const std::uint64_t session = request.session.id;
+  locks_max_ = request.locks_max;
   wake_session(session, after);
   auto reply = positions(request);
   if (request.wait <= Millis(0) || reply.items != request.known)

@@ -26,6 +26,7 @@ class ShareGroup {
   std::vector<ShareProgress> progress() const;
   std::uint64_t runs_memory_bytes() const { return runs_bytes_; }  // as of publish()
   std::int64_t most_waiting() const;                               // in one partition
+  std::int64_t locks_max() const { return locks_max_; }            // as of the last locate()
   bool is_unused() const;  // it has no member, and has started in no partition
 
   // Adds the topic's partitions below `count` that are missing.
@@ -81,6 +82,7 @@ class ShareGroup {
   std::map<ShareId, SharePartition> partitions_;
   ShareRetryRules rules_;
   std::int64_t waiting_max_ = rules_.waiting_max;
+  std::int64_t locks_max_ = INT64_MAX;
   // Of set_rules(). Records that one request releases share it, and so stay one stored range.
   Clock::time_point now_ = Clock::now();
   std::int64_t now_ms_ = context_.now_ms();
