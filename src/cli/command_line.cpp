@@ -83,6 +83,19 @@ Exit print_help(const std::string& help) {
   return output.finish(Exit::ok);
 }
 
+// CLI11 reads a word such as "[ -e a,b ]" as a list. After "--" it gets this prefix instead, which no
+// word of a command line can have.
+constexpr char verbatim_mark = '\0';
+
+// In reverse order, as CLI11 takes them.
+std::vector<std::string> words_to_parse(int argc, const char* const* argv) {
+  std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
+  for (auto word = std::find(words.begin(), words.end(), "--"); word != words.end(); ++word)
+    if (word->starts_with('[')) word->insert(0, 1, verbatim_mark);
+  std::reverse(words.begin(), words.end());
+  return words;
+}
+
 template <class Target>
 Command::Setter assign_to(Target& target) {
   return [&target](const std::string& text) -> Result<void> {
@@ -157,7 +170,8 @@ Flag Command::option(const std::string& names, const std::string& form, Setter s
   const std::string name = names.substr(names.rfind(',') + 1);
   const CLI::callback_t store = [name, set = std::move(set)](const CLI::results_t& values) {
     for (const std::string& value : values)
-      if (const Result<void> stored = set(value); !stored)
+      if (const Result<void> stored = set(value.substr(value.starts_with(verbatim_mark) ? 1 : 0));
+          !stored)
         throw CLI::ValidationError(name, stored.error().context());
     return true;
   };
@@ -225,7 +239,7 @@ std::string Command::usage_error(int code, const std::string& what) const {
 
 Exit Command::run(int argc, const char* const* argv) {
   try {
-    app_->parse(argc, argv);
+    app_->parse(words_to_parse(argc, argv));
   } catch (const CLI::CallForVersion& version) {
     return print_help(version.what());
   } catch (const CLI::Success&) {

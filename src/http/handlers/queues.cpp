@@ -184,6 +184,7 @@ void delete_queue(Exchange& exchange) {
 }
 
 void alter_queue(Exchange& exchange) {
+  exchange.authorize(Operation::alter_configs, ResourceType::group, exchange.variable("queue"));
   const InputJson body = parse_input(without_bom(exchange.request.body));
   const Fields fields(body);
   fields.allow_only({"config"});
@@ -202,10 +203,10 @@ void resend_dead_letters(Exchange& exchange) {
                            {"remaining", result.remaining},
                            {"ends", result.ends}});
   };
-  auto described = [&exchange, resent,
-                    step = resend_step(exchange)](stream::QueueDescription queue) mutable {
+  const auto described = [&exchange, resent](stream::QueueDescription queue) {
     for (const auto& [operation, type, name] : auth::acls_to_resend(queue))
       exchange.authorize(operation, type, name);
+    stream::ResendStep step = resend_step(exchange);
     step.queue = std::move(queue);
     exchange.audit().resend_dead_letters(std::move(step),
                                          exchange.then<stream::ResendResult>(resent));

@@ -169,7 +169,7 @@ class Queues(QueueTest):
         self.add_letters(600)
         self.add_letters(2, group="another")
         with ThreadPoolExecutor(2) as pool:
-            done = [json.loads(one) for one in pool.map(self.varve, ["queue resend NAME --json"] * 2)]
+            done = json_lines("".join(pool.map(self.varve, ["queue resend NAME --json"] * 2)))
         self.assertEqual([sum(one[key] for one in done) for key in ("resent", "skipped")], [600, 2])
         self.assertEqual(self.jobs(), [600, 0, 0, 0])
 
@@ -190,8 +190,8 @@ class Queues(QueueTest):
     def test_a_long_job_keeps_its_lock(self):
         self.varve("queue create NAME --lock 2s")
         self.produce(self.name, ["x" * 500000])  # more than a pipe holds
-        self.assertEqual(self.varve("queue work NAME --max 1", "sh", "-c", "sleep 3; wc -c").strip(),
-                         "500000")
+        self.varve("queue work NAME --max 1", "sh", "-c",
+                   '[ "$(sleep 3; wc -c)" -eq 500000 -a "$0" = "" -a "$1" = "[a,b]" ]', "", "[a,b]")
         self.assertEqual(self.jobs(), [0, 0, 0, 0])
 
     def test_each_permission_is_needed(self):
@@ -240,6 +240,18 @@ class Faults(QueueTest):
         self.server.start()
         self.assertEqual(self.varve("queue resend NAME"), "resent 1 dead letter\n")
         self.assertEqual(worker.stdout.readline(), "b\n")
+
+    def test_a_resend_continues_after_kills(self):
+        self.varve("queue create NAME --dead-letters NAME-dead")
+        self.add_letters(3000)
+        resend = self.start("queue resend NAME")
+        for jobs in (1, 1000):
+            wait_until(lambda: self.jobs()[0] >= jobs, "some jobs")
+            self.server.kill()
+            self.server.start()
+        self.assertEqual(resend.wait(TIMEOUT), 0)
+        self.assertEqual(set(self.varve("consume NAME").split()), {str(i) for i in range(3000)})
+        self.assertEqual(self.jobs()[3], 0)
 
     def test_a_full_disk_loses_no_letter(self):
         self.with_dead_letters(["x" * 900000] * 3)

@@ -21,7 +21,7 @@ PUBLIC = {"get_health": 200, "get_readiness": 200, "get_console": 200, "get_cons
 
 def every_route():
     names = {"topic": "t", "partition": "0", "group": "g", "file": "main.js", "node": "1",
-             "user": "alice", "transaction": "x"}
+             "user": "alice", "transaction": "x", "queue": "g"}
     for pattern, item in OPENAPI["paths"].items():
         for method, operation in item.items():
             path = re.sub(r"\{(\w+)\}", lambda found: names[found[1]], pattern)
@@ -62,7 +62,7 @@ class Access(GatewayTest):
         self.call("POST", "/v1/groups/g/offsets", COMMIT, status=204)
         self.headers = basic("alice")
         harmless = {*PUBLIC, "get_broker", "get_openapi", "list_topics", "list_groups",
-                    "list_transactions"}
+                    "list_transactions", "list_queues"}
         for name, method, path in every_route():
             if name not in harmless:
                 body = {"name": "new"} if method == "POST" else None
