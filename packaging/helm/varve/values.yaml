@@ -30,6 +30,7 @@ serviceAccount:
   create: true
   name: ""  # empty: the release's name, or "default" if none is created
   annotations: {}
+  mountToken: false  # needed if an OAuth issuer is the Kubernetes API server
 
 # These cannot be changed after the installation.
 storage:
@@ -47,6 +48,12 @@ antiAffinity: required
 
 # How long a restarted node must be caught up before a rolling update or a drain stops the next.
 minReadySeconds: 30
+
+# How long a deleted pod keeps running while its partitions cannot do without it.
+stopWaitSeconds: 86400
+
+# false: a new image can be rolled back until you run "varve node finish-upgrade". Needs varve 0.4.
+autoUpgrade: true
 
 operator:
   enabled: false

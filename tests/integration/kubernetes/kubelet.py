@@ -1,7 +1,8 @@
 """Runs each pod's container as a local process, with the command, variables and files of its spec.
 
 A pod gets a loopback address in place of 0.0.0.0, and folders in place of its mounts. It is ready
-when its own readiness probe succeeds.
+when its own readiness probe succeeds. A deleted pod stays until its preStop hook and its process
+have ended.
 """
 
 import base64
@@ -13,11 +14,14 @@ import subprocess
 import sys
 import threading
 import traceback
+from dataclasses import dataclass
+from typing import Any
 
 from control_plane import NAMESPACE, kubectl, run
 from kubernetes import client, config
 
 PODS_MAX = 8
+FINALIZER = "varve.dev/test-kubelet"
 
 
 def address_of(pod_name):
@@ -33,8 +37,21 @@ def publish_names(folder, release):
     run("mount", "--bind", hosts, "/etc/hosts")
 
 
+@dataclass
+class Container:
+    process: subprocess.Popen[bytes]
+    environment: dict[str, str]
+    hook: subprocess.Popen[bytes] | None = None
+
+    def kill(self) -> None:
+        for process in filter(None, (self.hook, self.process)):
+            process.kill()
+            process.wait()
+
+
 class Kubelet:
-    """`before_stop(name)` is called when a pod was deleted, while its process still runs."""
+    """`before_stop(name)` is called after a deleted pod's hook, while its process still runs.
+    The pods that are named in `lost` are killed, and not started."""
 
     def __init__(self, control_plane, before_stop):
         config.load_kube_config(os.environ["KUBECONFIG"])
@@ -42,7 +59,8 @@ class Kubelet:
         self.control_plane = control_plane
         self.folder = control_plane.folder
         self.before_stop = before_stop
-        self.running = {}  # (name, process) by uid
+        self.running = {}  # containers by the pod's name
+        self.lost = set()
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self._loop)
         self.thread.start()
@@ -55,15 +73,17 @@ class Kubelet:
                 traceback.print_exc(limit=1)
 
     def _step(self):
-        pods = {pod.metadata.uid: pod for pod in self.api.list_namespaced_pod(NAMESPACE).items}
-        for uid in [uid for uid in self.running if uid not in pods]:
-            name, process = self.running.pop(uid)
-            self.before_stop(name)
-            process.terminate()
-            process.wait()
-        for uid, pod in pods.items():
-            if uid not in self.running or self.running[uid][1].poll() is not None:
-                self.running[uid] = pod.metadata.name, self._start(pod)
+        for pod in self.api.list_namespaced_pod(NAMESPACE).items:
+            name = pod.metadata.name
+            if name in self.running and (name in self.lost
+                                         or self.running[name].process.poll() is not None):
+                self.running.pop(name).kill()
+            if pod.metadata.deletion_timestamp:
+                self._terminate(pod)
+                continue
+            if name not in self.running and name not in self.lost:
+                self._set_finalizers(name, [FINALIZER])
+                self.running[name] = self._start(pod)
             ready = str(self._is_ready(pod))
             if [one.status for one in pod.status.conditions or []] != [ready]:
                 condition = {"type": "Ready", "status": ready,
@@ -71,6 +91,26 @@ class Kubelet:
                 self.api.patch_namespaced_pod_status(
                     pod.metadata.name, NAMESPACE,
                     {"status": {"phase": "Running", "conditions": [condition]}})
+
+    def _set_finalizers(self, name: str, finalizers: list[str]) -> None:
+        self.api.patch_namespaced_pod(
+            name, NAMESPACE, [{"op": "add", "path": "/metadata/finalizers", "value": finalizers}])
+
+    def _terminate(self, pod: Any) -> None:
+        name, lifecycle = pod.metadata.name, pod.spec.containers[0].lifecycle
+        if container := self.running.get(name):
+            if lifecycle and not container.hook:
+                with (self.folder / f"hook-{name}.log").open("w") as log:
+                    container.hook = subprocess.Popen(
+                        lifecycle.pre_stop._exec.command, env=container.environment, stdout=log,
+                        stderr=log)
+            if container.hook and container.hook.poll() is None:
+                return
+            self.before_stop(name)
+            container.process.terminate()
+            container.process.wait()
+            del self.running[name]
+        self._set_finalizers(name, [])
 
     def _mount(self, volume):
         if volume.persistent_volume_claim:
@@ -116,8 +156,9 @@ class Kubelet:
             environment[variable.name] = (name if field == "metadata.name"
                                           else localize(variable.value or ""))
         with (self.folder / f"pod-{name}.log").open("a") as log:
-            return subprocess.Popen([localize(word) for word in command + (container.args or [])],
-                                    env=environment, stdout=log, stderr=log)
+            words = [localize(word) for word in command + (container.args or [])]
+            return Container(subprocess.Popen(words, env=environment, stdout=log, stderr=log),
+                             environment)
 
     @staticmethod
     def _is_ready(pod):
@@ -143,6 +184,5 @@ class Kubelet:
     def stop(self):
         self.stopping.set()
         self.thread.join()
-        for _, process in self.running.values():
-            process.kill()
-            process.wait()
+        for container in self.running.values():
+            container.kill()

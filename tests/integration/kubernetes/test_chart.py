@@ -49,6 +49,33 @@ class Chart(unittest.TestCase):
             self.assertNotIn("ServiceAccount", resources)
             self.assertEqual(pod_of(resources)["serviceAccountName"], name)
 
+    def test_the_token_is_mounted_only_on_request(self) -> None:
+        for account, is_mounted in [({}, False), (None, False), ({"mountToken": True}, True)]:
+            self.assertIs(pod_of(render(serviceAccount=account))["automountServiceAccountToken"],
+                          is_mounted)
+
+    def test_values_that_an_earlier_chart_lacked_have_their_defaults(self) -> None:
+        self.assertEqual(pod_of(render(stopWaitSeconds=None, autoUpgrade=None)), pod_of(render()))
+        self.assertNotIn("AUTO_UPGRADE", template({}).stdout)  # release 0.3 refuses it
+
+    def test_the_hook_gives_up_at_its_bounds(self) -> None:
+        """A command and a clock stand in for a cluster that always refuses, or is gone."""
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        scripts = {"varve": '[ "$2" = list ] && echo "$NODES"', "date": 'cat "$CLOCK"',
+                   "sleep": 'now=$(cat "$CLOCK"); echo $((now + 10)) >"$CLOCK"'}
+        for name, script in scripts.items():
+            (folder / name).write_text(f"#!/bin/sh\n{script}\n")
+            (folder / name).chmod(0o700)
+        pod = pod_of(render(stopWaitSeconds=200))
+        self.assertEqual(pod["terminationGracePeriodSeconds"], 260)
+        clock = folder / "clock"
+        for nodes, waited in [('{"address":"a:1"}', 200), ('{"address":"aa:1"}', 30), ("", 30)]:
+            clock.write_text("0")
+            subprocess.run(pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"], env={
+                "PATH": f"{folder}:{os.environ['PATH']}", "CLOCK": str(clock), "NODES": nodes,
+                "VARVE_CLUSTER_ADVERTISE": "a:1"})
+            self.assertEqual(int(clock.read_text()), waited)
+
     def test_mutual_tls_needs_a_certificate_for_the_operator(self):
         for config in ({"tls": {"client_certificates": "required"}},
                        {"tls.client_certificates": "required"}):

@@ -66,8 +66,10 @@ class Kubernetes(unittest.TestCase):
         (cls.folder / "password").write_text("secret")
         kubectl("create", "secret", "generic", "admin", f"--from-file={cls.folder}/password")
         cls.stopped = {}
-        cls.addClassCleanup(Kubelet(control_plane, cls.note_stop).stop)
-        helm("install", RELEASE, CHART, "--set", "operator.enabled=true,minReadySeconds=0", "--set",
+        cls.kubelet = Kubelet(control_plane, cls.note_stop)
+        cls.addClassCleanup(cls.kubelet.stop)
+        helm("install", RELEASE, CHART, "--set", "operator.enabled=true,minReadySeconds=0",
+             "--set", "autoUpgrade=false", "--set",
              "secrets.clusterTls=nodes,secrets.clientTls=clients,secrets.adminPassword=admin",
              "--set", "operator.clientTls=clients,config.tls.client_certificates=required",
              "--set", "extraEnv[0].name=VARVE_TLS_AUTHORITY,extraEnv[0].value=/trust/ca.crt",
@@ -108,7 +110,7 @@ class Kubernetes(unittest.TestCase):
         cls.stopped[pod] = cls.nodes().get(pod)
 
     def client(self, *arguments, **options):
-        return run("varve", *arguments, "--broker", f"{RELEASE}-0.{DOMAIN}:9092", "--tls-ca",
+        return run("varve", *arguments, "--broker", f"{RELEASE}-1.{DOMAIN}:9092", "--tls-ca",
                    self.folder / "clients/ca.crt", "--user", "admin", "--password-file",
                    self.folder / "password", "--tls-cert", self.folder / "clients/tls.crt",
                    "--tls-key", self.folder / "clients/tls.key",
@@ -134,14 +136,36 @@ class Kubernetes(unittest.TestCase):
     def test_the_notes_warn_of_missing_racks(self):
         self.assertIn("topology.kubernetes.io/zone", helm("get", "notes", RELEASE).stdout)
 
-    def test_a_rolling_update_keeps_records(self):
+    def hook_output(self, pod: str) -> str:
+        log = self.folder / f"hook-{pod}.log"
+        return log.read_text() if log.exists() else ""
+
+    def test_a_rolling_update_waits_for_a_node_that_is_down_and_keeps_records(self) -> None:
+        first, last = f"{RELEASE}-0", f"{RELEASE}-2"
         apply_topic("rolling", partitions=3)
-        self.client("produce", "rolling", text=RECORDS)
         self.stopped.clear()
+        self.kubelet.lost.add(first)
+        self.addCleanup(self.kubelet.lost.clear)
+        wait_for(lambda: self.nodes()[first]["health"] == "down", "the first pod to be down")
         helm("upgrade", RELEASE, CHART, "--reuse-values", "--set", "config.log.level=info")
+        # The StatefulSet does this itself before Kubernetes 1.37.
+        kubectl("delete", "pod", last, "--wait=false")
+        # That takes longer than the hook waits for a cluster that does not answer.
+        wait_for(lambda: self.stopped or self.hook_output(last).count("is needed") > 16, "refusals")
+        self.assertEqual(self.stopped, {})
+        self.client("produce", "rolling", text=RECORDS)
+
+        self.kubelet.lost.clear()
         wait_for(lambda: len(self.stopped) == 3, "each pod to restart")
+        wait_reason("varvecluster", RELEASE, "Ready")
         wait_for(lambda: get("statefulset", RELEASE)["status"].get("readyReplicas") == 3, "3 pods")
+        for pod in self.stopped:
+            self.assertIn("can be stopped", self.hook_output(pod))
         self.assert_has_records("rolling")
+
+    def test_the_nodes_hold_an_upgrade(self) -> None:
+        wait_for(lambda: all(node["auto_upgrade"] is False for node in self.nodes().values()),
+                 "the nodes' versions")
 
     def test_scaling_decommissions_before_it_removes_a_pod(self):
         last = f"{RELEASE}-3"

@@ -8,6 +8,8 @@
 {{- /* The operator scales, and a rollback would restore a stored size, so its releases store none.
        If a release once did, it must go on: Helm would reset a field that disappears to 1. */}}
 {{- $sized := or (not .Values.operator.enabled) (dig "metadata" "annotations" "varve.dev/sized-by-helm" "" $running) }}
+{{- /* After an upgrade with --reuse-values, the values that the earlier chart lacked are absent. */}}
+{{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 86400 | int64 }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -36,8 +38,8 @@ spec:
     spec:
       {{- include "varve.podSecurity" . | nindent 6 }}
       serviceAccountName: {{ include "varve.serviceAccount" . }}
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90
+      automountServiceAccountToken: {{ (.Values.serviceAccount | default dict).mountToken | default false }}
+      terminationGracePeriodSeconds: {{ add $stopWait 60 }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "varve.selector" . | fromYaml)) }}
@@ -97,29 +99,44 @@ spec:
             {{- if .Values.secrets.adminPassword }}
             - {name: VARVE_AUTH_ADMIN_PASSWORD_FILE, value: /secrets/adminPassword/password}
             {{- end }}
+            {{- /* Not in the ConfigMap, which pods of a release without this setting read too. */}}
+            {{- if eq (toString .Values.autoUpgrade) "false" }}
+            - {name: VARVE_CLUSTER_AUTO_UPGRADE, value: "false"}
+            {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 8080}
             - {name: cluster, containerPort: 7400}
-          # Readiness paces rolling updates. This covers replicas that have fallen behind since.
+          # A rolling update of Parallel pods ignores unready pods with lower numbers, and a hook that
+          # fails prevents nothing. So this one waits for as long as the cluster needs the node. It
+          # gives up once no node has listed this one for 30 s, as after an uninstall.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - >-
-                    varve node can-stop "$VARVE_CLUSTER_ADVERTISE" "$VARVE_CLUSTER_ADVERTISE"
-                    --wait-for 30s --timeout 3s{{ if .Values.insecure }} --insecure{{ end }}
+                  - |
+                    self=$VARVE_CLUSTER_ADVERTISE nodes=$VARVE_CLUSTER_ADVERTISE,{{ include "varve.founders" . }}
+                    flags='--timeout 10s{{ if .Values.insecure }} --insecure{{ end }}'
+                    began=$(date +%s) listed=$(date +%s)
+                    until varve node can-stop "$nodes" "$self" $flags; do
+                      case $(varve node list "$nodes" --json $flags) in *\"$self\"*) listed=$(date +%s) ;; esac
+                      now=$(date +%s)
+                      [ $((now - listed)) -lt 30 ] && [ $((now - began)) -lt {{ $stopWait }} ] || exit 1
+                      sleep 2
+                    done
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             failureThreshold: 300
+            terminationGracePeriodSeconds: 90
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 90
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
