@@ -60,6 +60,7 @@ void write_cluster_metrics(const stream::Service& service, detail::PrometheusTex
   text.single("cluster_nodes_down", "Nodes that do not respond and are not decommissioned.", down);
   text.single("cluster_nodes_draining", "Nodes whose replicas are moving away.", draining);
   text.single("cluster_kept_copies", "Replicas set aside that may hold lost records.", kept);
+  text.single("cluster_protocol_level", "The protocol level in use.", view->protocol_level);
 
   stream::ClusterHealth health = stream::summarize_cluster(service);
   text.single("cluster_partitions_under_replicated", "Partitions with too few replicas in sync.",

@@ -133,7 +133,7 @@ TEST_CASE("cluster: the question for a node's health keeps its encoding", "[form
 }
 
 TEST_CASE("cluster: a node's report and the check of a stop keep their encoding", "[formats]") {
-  NodeReport report{{Health::disk_slow, "a", 3, false, 4, -2, true}, true, {3}};
+  NodeReport report{{Health::disk_slow, "a", 3, false, 4, -2, true}, true, {3}, {"h", 6, false}};
   report.condition.findings = {{{"b", stream::Severity::error}, "c", "d", {"e", 5, "f"}}};
   const PartitionDescription partition{"t", 0, 1, 2, 3, 2, false, {{1, true, true}}};
   Samples all;
@@ -142,6 +142,16 @@ TEST_CASE("cluster: a node's report and the check of a stop keep their encoding"
   all["check"] = text(encode_request({{}, message::CheckStop{2}}));
   all["verdict"] = text(encode_response(Response<StopExplanation>{{}, {{{partition}, {}}, {"g"}}}));
   check_golden(all, "reports_v1.txt");
+}
+
+TEST_CASE("cluster: the messages of an upgrade keep their encoding", "[formats]") {
+  Samples all;
+  all["ask"] = text(encode_request({{}, message::AskVersion{}}));
+  all["release"] = text(encode_response(Response<NodeRelease>{{}, {"a", 4, false}}));
+  all["list"] = text(encode_request({{}, message::ListVersions{}}));
+  all["versions"] = text(encode_response(Response<ClusterVersions>{{}, {3, {{2, "a", 4, true}}}}));
+  all["finish"] = text(encode_request({{}, message::Submit{command::FinishUpgrade{}}}));
+  check_golden(all, "upgrade_v1.txt");
 }
 
 TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {

@@ -106,6 +106,20 @@ struct StopExplanation {
   std::vector<std::string> causes{};
 };
 
+// The release that a node runs. For one that is down, it is what the asked node last heard.
+struct NodeVersion {
+  std::int32_t node = -1;
+  std::string version{};             // such as "0.4.0", and "0.3" before that; empty: unknown
+  std::uint32_t protocol_level = 0;  // the latest that it supports; 0: unknown
+  bool auto_upgrade = true;          // Options::auto_upgrade
+};
+
+struct ClusterVersions {
+  // The level that the cluster uses. A node may run any release that supports it. 0: unknown.
+  std::uint32_t protocol_level = 0;
+  std::vector<NodeVersion> nodes{};  // ordered by id
+};
+
 struct AdminOptions {
   std::string name = "varve";  // Options::name
   std::optional<Tls> tls{};
@@ -141,6 +155,16 @@ class VARVE_EXPORT Admin {
   Result<StopCheck> check_stop(std::int32_t node) const;
   // The same with the causes.
   Result<StopExplanation> explain_stop(std::int32_t node) const;
+
+  // If the asked node runs a release before 0.4, this calls the other nodes too, for up to 2 s each.
+  // Only a node of 0.4 or later tells the cluster's level.
+  Result<ClusterVersions> versions() const;
+
+  // Raises the cluster's protocol level to the latest, and returns that. This cannot be undone: nodes
+  // of earlier releases are then refused. It is needed only if a node has turned
+  // Options::auto_upgrade off. Errors: unsupported_version (a node runs an earlier release, or does
+  // not respond).
+  Result<std::uint32_t> finish_upgrade() const;
 
   // Moves all replicas off a node. It may be stopped once its state is "decommissioned". Errors:
   // invalid_replication_factor (too few nodes would remain), broker_id_not_registered.

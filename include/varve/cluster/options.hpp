@@ -73,6 +73,11 @@ struct Options {
   // from them may need: moved replicas, deleted records and recent transactions. A commit waits at
   // most so long for a partition without a leader. Up to an hour; use the same on all nodes.
   std::chrono::milliseconds snapshot_spread = std::chrono::seconds(20);
+
+  // Whether the cluster's protocol level rises as soon as all nodes run a new release. While any node
+  // has this off, only Admin::finish_upgrade() raises it, and until then nodes can return to the
+  // earlier release. A new cluster starts at the level of its nodes either way.
+  bool auto_upgrade = true;
 };
 
 }  // namespace varve::inline v0::cluster

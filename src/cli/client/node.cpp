@@ -1,4 +1,5 @@
-// varve node list, can-stop, decommission, recommission, remove, import, readdress and recover.
+// varve node list, can-stop, finish-upgrade, decommission, recommission, remove, import, readdress
+// and recover.
 #include <algorithm>
 #include <sstream>
 #include <thread>
@@ -69,6 +70,15 @@ Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescrip
           {"clock_skew_ms", health.clock_skew ? Json(health.clock_skew->count()) : Json()}};
 }
 
+void add_version(Json& row, std::int32_t node, const cluster::ClusterVersions& all) {
+  const auto found = std::ranges::find(all.nodes, node, &cluster::NodeVersion::node);
+  const bool is_known = found != all.nodes.end() && found->protocol_level != 0;
+  row["version"] = is_known ? json_of(found->version) : Json();
+  row["protocol_level"] = is_known ? Json(found->protocol_level) : Json();
+  row["auto_upgrade"] = is_known ? Json(found->auto_upgrade) : Json();
+  row["cluster_protocol_level"] = all.protocol_level != 0 ? Json(all.protocol_level) : Json();
+}
+
 Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   const auto all = admin.describe();
   if (!all) return all.error();
@@ -76,13 +86,20 @@ Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   if (!health && health.error() == stream::Errc::invalid_request)
     health = std::vector<cluster::NodeHealth>();
   if (!health) return health.error();
+  const auto versions = admin.versions();
+  if (!versions) return versions.error();
   Json rows = Json::array();
-  for (const cluster::NodeDescription& node : all->nodes)
+  for (const cluster::NodeDescription& node : all->nodes) {
     rows.push_back(node_row(*all, node, health_of(node, *health)));
-  report.list(rows, {"node", "address", "rack", "state", "health", "replicas", "leaders", "roles"});
+    add_version(rows.back(), node.id, *versions);
+  }
+  report.list(rows, {"node", "address", "rack", "state", "health", "replicas", "leaders", "roles",
+                     "version"});
   if (report.json()) return {};
   report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
                           all->id, all->leaderless, all->under_replicated, all->moving));
+  if (versions->protocol_level != 0)
+    report.line(fmt::format("protocol level {}", versions->protocol_level));
   for (const cluster::NodeHealth& one : *health) {
     if (!one.reason.empty()) report.line(fmt::format("node {}: {}", one.node, one.reason));
     if (const auto skew = one.clock_skew; skew && std::chrono::abs(*skew) > std::chrono::seconds(1))
@@ -141,6 +158,15 @@ Result<void> can_stop(const cluster::Admin& admin, const NodeRequest& request, R
   if (!check.unprotected.empty())
     line += "; for lack of replicas, writes then pause on " + count_with_example(check.unprotected);
   report.item({{"node", target.id}, {"unprotected_partitions", check.unprotected.size()}}, line);
+  return {};
+}
+
+Result<void> finish_upgrade(const cluster::Admin& admin, Report& report) {
+  const auto level = admin.finish_upgrade();
+  if (!level) return level.error();
+  report.item(
+      {{"protocol_level", *level}},
+      fmt::format("the cluster uses protocol level {}, and refuses nodes without it", *level));
   return {};
 }
 
@@ -310,13 +336,16 @@ void add_node_commands(Command& varve) {
   Command& node = varve.add_command("node", "Manage the nodes of a cluster of brokers");
   auto& request = node.state<NodeRequest>();
   const std::string wait_help = "Show the progress until all replicas have moved";
-  on_admin(node.add_command("list", "Show the nodes and their health"), list_nodes);
+  on_admin(node.add_command("list", "Show the nodes, their health and their versions"), list_nodes);
   Command& stop = add_node_change(
       node, "can-stop", "Check that the partitions can do without a node", request, can_stop);
   stop.option("--wait-for", "DURATION", request.patience,
               duration_between(std::chrono::milliseconds(0), std::chrono::hours(24)),
               "How long to wait until they can (default: 0s)");
   add_detailed_exit(stop, request.detailed_exit);
+  on_admin(node.add_command("finish-upgrade",
+                            "Raise the protocol level; no node can go back to an earlier release"),
+           finish_upgrade);
   Command& drain =
       add_node_change(node, "decommission", "Move all replicas off a node", request, decommission);
   drain.flag("--wait", request.wait, wait_help);

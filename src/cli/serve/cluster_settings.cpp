@@ -46,6 +46,7 @@ void ClusterSettings::declare(Settings& settings) {
   settings.add_count("cluster.auto_moves_max", options_.auto_moves_max);
   settings.add_size("cluster.auto_move_bytes_per_second", options_.auto_move_bytes_per_second);
   settings.add_duration("cluster.snapshot_spread", options_.snapshot_spread, {});
+  settings.add_bool("cluster.auto_upgrade", options_.auto_upgrade);
 }
 
 Result<void> ClusterSettings::resolve([[maybe_unused]] const Settings& settings, bool insecure) {

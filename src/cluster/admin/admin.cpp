@@ -1,5 +1,6 @@
 #include "varve/cluster/admin.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "cluster/node/cluster_node.hpp"
@@ -50,6 +51,25 @@ struct Admin::Impl {
       if (node.alive && node.disk_full) report.condition = full_disk_condition();
     }
     return reports;
+  }
+
+  // For a release before 0.4. An upgraded node has the whole list, and any other tells its own level.
+  Result<ClusterVersions> ask_each_version() const {
+    VARVE_TRY_ASSIGN(const ClusterDescription all, ask(message::Describe{}));
+    ClusterVersions versions;
+    for (const NodeDescription& node : all.nodes) {
+      NodeVersion& found = versions.nodes.emplace_back(NodeVersion{node.id});
+      if (!node.alive) continue;
+      Impl other{node.address, options};
+      other.options.timeout = std::min(options.timeout, Millis(2000));
+      auto listed = other.ask(message::ListVersions{});
+      if (listed) return listed;
+      if (listed.error() != stream::Errc::invalid_request) continue;
+      const auto reply = other.call(encode_request({{}, message::AskRelease{}}));
+      if (const auto release = older_release(decode_response<Release>(reply)))
+        found = {node.id, release->version, release->level};
+    }
+    return versions;
   }
 
   std::string address{};
@@ -104,6 +124,23 @@ Result<StopExplanation> Admin::explain_stop(std::int32_t node) const {
   if (!reports.contains(node)) return no_such_node(node).error();
   VARVE_TRY_ASSIGN(auto described, partitions());
   return explain_stop_of(node, std::move(described), reports);
+}
+
+Result<ClusterVersions> Admin::versions() const {
+  auto listed = impl_->ask(message::ListVersions{});
+  if (listed || listed.error() != stream::Errc::invalid_request) return listed;
+  return impl_->ask_each_version();
+}
+
+Result<std::uint32_t> Admin::finish_upgrade() const {
+  const auto outcome = impl_->ask(message::Submit{command::FinishUpgrade{}});
+  if (outcome) return outcome->result;
+  // A single broker refuses every request with this code.
+  if (outcome.error() != stream::Errc::invalid_request || !impl_->ask(message::Hello{}))
+    return outcome.error();
+  return Error(stream::Errc::unsupported_version,
+               "a node runs a release before 0.4; find it with 'varve node list', and upgrade it "
+               "first");
 }
 
 Result<void> Admin::decommission_node(std::int32_t node) const {

@@ -138,6 +138,10 @@ class Agent {
               const Respond<NodeReport>& done);
   void handle(const std::string& from, const message::CheckStop& check,
               const Respond<StopExplanation>& done);
+  void handle(const std::string& from, const message::AskVersion& ask,
+              const Respond<NodeRelease>& done);
+  void handle(const std::string& from, const message::ListVersions& list,
+              const Respond<ClusterVersions>& done);
   void handle(const std::string& from, const message::AskStart& ask,
               const Respond<StartState>& done);
   void handle(const std::string& from, const message::FindCuts& find, const Respond<LogCuts>& done);

@@ -33,9 +33,9 @@ void Agent::dispatch(const std::string& from, const stream::Buffer& request,
 Status Agent::admit(const std::string& from, const Envelope& envelope) {
   using namespace message;
   const Message& kind = envelope.message;
-  if (kind.holds<Hello, AskRelease, AskRelocation>()) return {};
-  const bool for_operators =
-      kind.holds<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth, CheckStop>();
+  if (kind.holds<Hello, AskRelease, AskVersion, AskRelocation>()) return {};
+  const bool for_operators = kind.holds<Submit, Describe, ListPartitions, Recover, ListCopies,
+                                        ListHealth, CheckStop, ListVersions>();
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
   if (kind.holds<CompareKeys>()) return {};
@@ -224,6 +224,21 @@ void Agent::handle(const std::string& /*from*/, const message::AskRelease& /*ask
   done({{}, {stream::protocol_level_latest}});
 }
 
+void Agent::handle(const std::string& /*from*/, const message::AskVersion& /*ask*/,
+                   const Respond<NodeRelease>& done) {
+  done({{}, gossip_.release(core_.self())});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::ListVersions& /*list*/,
+                   const Respond<ClusterVersions>& done) {
+  ClusterVersions all{core_.metadata->level()};
+  for (const auto& [id, node] : core_.metadata->nodes()) {
+    const NodeRelease release = gossip_.release(id);
+    all.nodes.push_back({id, release.version, release.level, release.auto_upgrade});
+  }
+  done({{}, std::move(all)});
+}
+
 void Agent::handle(const std::string& /*from*/, const message::IsAwaited& ask,
                    const Respond<bool>& done) {
   done({{}, commands_.awaits(ask.id)});
@@ -257,8 +272,11 @@ void Agent::handle(const std::string& /*from*/, const message::ListHealth& list,
 
 void Agent::handle(const std::string& /*from*/, const message::AskReport& ask,
                    const Respond<NodeReport>& done) {
-  if (!ask.examine) return done({{}, {gossip_.condition(core_.self())}});
-  examiner_.examine([done](NodeReport report) { done({{}, std::move(report)}); });
+  const auto reply = [this, done](NodeReport report) {
+    report.release = gossip_.release(core_.self());
+    done({{}, std::move(report)});
+  };
+  ask.examine ? examiner_.examine(reply) : reply({gossip_.condition(core_.self())});
 }
 
 void Agent::handle(const std::string& /*from*/, const message::CheckStop& check,

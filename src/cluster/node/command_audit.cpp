@@ -30,6 +30,9 @@ struct ActionOfCommand {
     return {"set_replicas", one.topic, fmt::format("replicas={}", one.factor)};
   }
   OperatorAction operator()(const command::Rebalance& /*one*/) const { return {"rebalance"}; }
+  OperatorAction operator()(const command::FinishUpgrade& /*one*/) const {
+    return {"finish_upgrade"};
+  }
   // Admin sends no others, but the port accepts them.
   OperatorAction operator()(const auto& /*one*/) const {
     return {"cluster_command", "", fmt::format("kind={}", kind)};

@@ -152,6 +152,7 @@ void Controller::pump() {
   }
   if (heal()) return;
   while (!writing_ && !jobs_.empty() && !jobs_.front()->confirming) {
+    if (awaits_survey()) return survey_.start();
     const JobPtr job = std::move(jobs_.front());
     jobs_.pop_front();
     job->obstacle.ok() ? start(*job) : job->done({job->obstacle});
@@ -167,8 +168,8 @@ bool Controller::found() {
     return false;
   }
   Plan plan = planner().found(core_.identity.founders);
-  if (const auto level = survey_.take(); level > stream::protocol_level_first)
-    plan.changes.push_back(put(LevelRecord{*level}));
+  if (const auto common = survey_.take(); common && common->level > stream::protocol_level_first)
+    plan.changes.push_back(put(LevelRecord{common->level}));
   write(std::move(plan), nullptr);
   return false;
 }
@@ -184,13 +185,26 @@ bool Controller::restore() {
 
 // Returns true if it has begun a write.
 bool Controller::raise_level() {
-  const auto level = survey_.take();
-  if (level <= core_.metadata->level()) return false;
-  write({{put(LevelRecord{*level})}}, [this, level](const Response<Outcome>& response) {
-    if (response.status.ok())
-      core_.broker.log(LogLevel::info, "cluster_upgraded", {{"level", std::int64_t{*level}}});
-  });
+  const std::optional<CommonLevel> common = survey_.take();
+  if (!common) return false;
+  if (awaits_survey()) {
+    const JobPtr job = std::move(jobs_.front());
+    jobs_.pop_front();
+    job->supported = *common;
+    start(*job);
+    return true;
+  }
+  if (common->is_held || common->level <= core_.metadata->level()) return false;
+  write(Planner::raise_level(common->level), nullptr);
   return true;
+}
+
+// Whether the next job is FinishUpgrade. No node registers between its survey and its write.
+bool Controller::awaits_survey() const {
+  if (jobs_.empty()) return false;
+  const Job& next = *jobs_.front();
+  return !next.confirming && next.obstacle.ok() &&
+         next.request.command.holds<command::FinishUpgrade>();
 }
 
 // Returns true if it has begun a write or a survey. No node may register before that has ended.
@@ -231,7 +245,10 @@ void Controller::start(Job& job) {
   if (job.level != 0 && job.level < core_.metadata->level_min())
     return write({}, with_refusal(outdated_for_restore(job.from), std::move(job.done)));
 
-  auto planned = planner().plan(job.request.command);
+  Observations seen = observations();
+  seen.supported = job.supported;
+  auto planned =
+      Planner(*core_.metadata, core_.broker.options, std::move(seen)).plan(job.request.command);
   const Status status = planned ? Status() : stream::to_status(planned.error());
   Plan plan = std::move(planned).value_or(Plan());
   const Receipt receipt{id, plan.result};
@@ -311,7 +328,9 @@ void Controller::log(const PlanEvent& event) const {
   const stream::Context& broker = core_.broker;
   const LogField topic{"topic", event.topic};
   const std::int64_t number = event.number;
-  if (event.topic.empty()) {
+  if (event.name == "cluster_upgraded") {
+    broker.log(LogLevel::info, event.name, {{"level", number}});
+  } else if (event.topic.empty()) {
     broker.log(LogLevel::info, event.name, {{"node", number}, {"address", event.detail}});
   } else if (event.name == "topic_created") {
     broker.log(LogLevel::info, event.name, {topic, {"partitions", number}});

@@ -44,7 +44,8 @@ class Controller {
     Done<Response<Outcome>> done{};
     std::uint32_t level = 0;  // of a node that registers; 0: unknown
     bool confirming = false;
-    Status obstacle{};  // found by that confirmation
+    Status obstacle{};        // found by that confirmation
+    CommonLevel supported{};  // for FinishUpgrade
   };
   using JobPtr = std::shared_ptr<Job>;
 
@@ -56,6 +57,7 @@ class Controller {
   bool found();
   bool restore();
   bool raise_level();
+  bool awaits_survey() const;
   bool raise_level_min();
   bool heal();
   void start(Job& job);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/node/capacity_hint.hpp"
+#include "varve/version.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -144,6 +145,7 @@ ReportAck Gossip::receive(const message::Report& report,
   if (restarted) {
     peer.received = 0;
     peer.condition = unreported();
+    peer.release = {};
     peer.has_reported = false;
     for (auto& [group, hint] : hints_) {
       if (hint.node != report.node) continue;
@@ -233,6 +235,13 @@ NodeCondition Gossip::condition(NodeId node) const {
             .reason = "it is not ready; see its log",
             .findings = peer->condition.findings};
   return peer->condition;
+}
+
+NodeRelease Gossip::release(NodeId node) const {
+  if (node == core_.self())
+    return {VARVE_VERSION_STRING, stream::protocol_level_latest, core_.options.auto_upgrade};
+  const Peer* const peer = find(node);
+  return peer != nullptr ? peer->release : NodeRelease();
 }
 
 // Reports bring a full disk sooner, and also from earlier releases.

@@ -44,6 +44,9 @@ class Gossip {
   void set_condition(NodeId node, NodeCondition condition);
   // The same, unless the node is silent or not ready.
   NodeCondition condition(NodeId node) const;
+  // It is kept while the node is down, and dropped when it restarts.
+  void set_release(NodeId node, NodeRelease release) { peers_[node].release = std::move(release); }
+  NodeRelease release(NodeId node) const;
 
   // For these two, another node with a dead disk is down.
   bool is_alive(NodeId node) const;  // it is ready, and was heard recently
@@ -89,6 +92,7 @@ class Gossip {
     Endpoints endpoints{};
     std::vector<std::string> kept_copies{};
     NodeCondition condition = unreported();
+    NodeRelease release{};
     bool has_reported = false;  // all its groups, at least once
 
     // What this node has told it.

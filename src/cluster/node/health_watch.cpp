@@ -72,12 +72,19 @@ void HealthWatch::ask(NodeId id, const std::string& address) {
                if (reply.status.code == stream::Errc::invalid_request)
                  return ask_older(id, address);
                asking_.erase(id);
-               if (reply.status.ok()) gossip_.set_condition(id, std::move(reply.value.condition));
+               if (!reply.status.ok()) return;
+               gossip_.set_release(id, std::move(reply.value.release));
+               gossip_.set_condition(id, std::move(reply.value.condition));
              });
 }
 
 // Releases before 0.3 refuse this question too, and count as up.
 void HealthWatch::ask_older(NodeId id, const std::string& address) {
+  core_.send(address, message::AskRelease{}, core_.node_timeout(),
+             [this, id](const Response<Release>& reply) {
+               if (auto release = older_release(reply))
+                 gossip_.set_release(id, *std::move(release));
+             });
   core_.send(address, message::ListHealth{.only_own = true}, core_.node_timeout(),
              [this, id](const Response<NodeConditions>& reply) {
                asking_.erase(id);

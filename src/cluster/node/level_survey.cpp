@@ -1,9 +1,23 @@
 #include "cluster/node/level_survey.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace varve::inline v0::cluster {
+namespace {
+
+// `done` gets nullopt if the node does not reply.
+void ask_release(NodeCore& core, const std::string& address,
+                 Done<std::optional<NodeRelease>> done) {
+  const auto use = [&core, address, done = std::move(done)](Response<NodeRelease> reply) {
+    if (reply.status.ok()) return done(std::move(reply.value));
+    if (reply.status.code != stream::Errc::invalid_request) return done(std::nullopt);
+    core.send(address, message::AskRelease{}, core.node_timeout(),
+              [done](const Response<Release>& older) { done(older_release(older)); });
+  };
+  core.send(address, message::AskVersion{}, core.node_timeout(), use);
+}
+
+}  // namespace
 
 std::vector<std::string> LevelSurvey::addresses() const {
   std::vector<std::string> all;
@@ -15,23 +29,23 @@ std::vector<std::string> LevelSurvey::addresses() const {
 
 void LevelSurvey::start() {
   if (std::exchange(running_, true)) return;
-  level_.reset();
+  using Reply = std::optional<NodeRelease>;
+  result_.reset();
   asked_ = addresses();
-  const auto use = [this](const std::vector<Response<Release>>& replies) {
+  const auto use = [this, asked = asked_](const std::vector<Reply>& replies) {
     running_ = false;
-    level_ = stream::protocol_level_latest;
-    // An empty optional is less than any level.
-    for (const Response<Release>& reply : replies) level_ = std::min(level_, level_of(reply));
+    CommonLevel& common = result_.emplace();
+    for (std::size_t i = 0; i < asked.size(); ++i) common.add(asked[i], replies[i]);
     on_done_();
   };
-  const stream::Gather<Response<Release>> all(asked_.size(), use);
-  for (std::size_t i = 0; i < asked_.size(); ++i)
-    core_.send(asked_[i], message::AskRelease{}, core_.node_timeout(), all.slot(i));
+  const stream::Gather<Reply> all(asked_.size(), use);
+  for (std::size_t i = 0; i < asked_.size(); ++i) ask_release(core_, asked_[i], all.slot(i));
 }
 
-std::optional<std::uint32_t> LevelSurvey::take() {
-  const auto level = std::exchange(level_, std::nullopt);
-  return level && asked_ == addresses() ? level : std::nullopt;
+std::optional<CommonLevel> LevelSurvey::take() {
+  auto result = std::exchange(result_, std::nullopt);
+  if (result && asked_ != addresses()) result.reset();
+  return result;
 }
 
 void LevelSurvey::invalidate() { asked_.clear(); }

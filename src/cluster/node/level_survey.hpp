@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cluster/node/node_core.hpp"
+#include "cluster/planning/common_level.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -19,8 +20,8 @@ class LevelSurvey {
   void start();
   bool is_running() const { return running_; }
 
-  // Returns the result once. Nullopt if a node has not replied or has been added since.
-  std::optional<std::uint32_t> take();
+  // Returns the result once. Nullopt if a node has been added since.
+  std::optional<CommonLevel> take();
   // A node has started, possibly with another release.
   void invalidate();
 
@@ -31,7 +32,7 @@ class LevelSurvey {
   const stream::Task on_done_;
   bool running_ = false;
   std::vector<std::string> asked_;
-  std::optional<std::uint32_t> level_;
+  std::optional<CommonLevel> result_;
 };
 
 }  // namespace varve::inline v0::cluster

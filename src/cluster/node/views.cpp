@@ -43,9 +43,10 @@ stream::ClusterViewPtr Views::make_view() const {
   for (const auto& [id, node] : core_.metadata->nodes()) {
     view.nodes.push_back({id, node.address, node.rack, gossip_.endpoints(id), node.state,
                           gossip_.is_alive(id), gossip_.kept_copies(id).size(),
-                          gossip_.condition(id)});
+                          gossip_.condition(id), gossip_.release(id)});
   }
   view.elections = core_.elections;
+  view.protocol_level = core_.metadata->level();
   for (const GroupId& group : {coordinator_group, metadata_group})
     if (core_.metadata->assignment(group) != nullptr)
       view.own_logs.push_back({core_.metadata->name_of(group).topic, {}, {make_partition(group)}});

@@ -54,6 +54,18 @@ Result<Plan> Planner::plan(const Command& command) {
   return std::move(plan_);
 }
 
+Status Planner::add(const command::FinishUpgrade& /*command*/) {
+  plan_.result = stream::protocol_level_latest;
+  if (metadata_.level() == plan_.result) return {};
+  if (!seen_.supported.obstacle.ok()) return seen_.supported.obstacle;
+  plan_ = raise_level(plan_.result);
+  return {};
+}
+
+Plan Planner::raise_level(std::uint32_t level) {
+  return {{put(LevelRecord{level})}, level, {{"cluster_upgraded", {}, static_cast<int>(level)}}};
+}
+
 bool Planner::is_active(NodeId node) const {
   const auto found = nodes_.find(node);
   return found != nodes_.end() && found->second.state == NodeState::active;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/metadata/metadata.hpp"
+#include "cluster/planning/common_level.hpp"
 #include "cluster/planning/placement.hpp"
 #include "cluster/planning/replica_limits.hpp"
 #include "cluster/protocol/messages.hpp"
@@ -31,13 +32,14 @@ struct Observations {
   bool write_caching = true;                            // all nodes support that Feature
   std::function<bool(NodeId)> is_disk_full{};           // only heal() needs it
   std::function<bool(NodeId)> is_slow{};  // it is not usable, but can take part in a move
+  CommonLevel supported{};                // only FinishUpgrade needs it
 };
 
 // To be logged once the changes are committed.
 struct PlanEvent {
   std::string_view name{};
-  std::string topic{};       // an event has a topic or a node
-  std::int32_t number = -1;  // the partition, the number of partitions, or the node's id
+  std::string topic{};       // an event has a topic, a node or a level
+  std::int32_t number = -1;  // the partition, the number of partitions, the node's id or the level
   std::string detail{};
 };
 
@@ -65,6 +67,7 @@ class VARVE_EXPORT Planner {
   Result<Plan> plan(const Command& command);
   // The first contents of the metadata.
   Plan found(const std::vector<NodeRecord>& nodes);
+  static Plan raise_level(std::uint32_t level);
   // Completes moves, takes replicas off draining nodes, and adds those that are missing.
   Plan maintain();
   // These two begin moves until `moves_max` of their kind are under way. Plan::result counts them.
@@ -77,6 +80,7 @@ class VARVE_EXPORT Planner {
   Status add(const command::Register& command);
   Status add(const command::Drain& command);
   Status add(const command::RemoveNode& command);
+  Status add(const command::FinishUpgrade& command);
 
   // planner_topics.cpp
   Status add(const command::CreateTopic& request);

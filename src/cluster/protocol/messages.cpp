@@ -48,6 +48,7 @@ void fields(auto& io, command::RecoverGroup& v) { io(v.group, v.generation, v.su
 void fields(auto& io, command::PlacePartitions& v) {
   io(v.topic, v.total, v.assignments, v.validate_only);
 }
+void fields(auto& /*io*/, command::FinishUpgrade& /*v*/) {}
 
 void fields(auto& /*io*/, message::Hello& /*v*/) {}
 void fields(auto& io, message::Execute& v) { io(v.id, v.command); }
@@ -78,6 +79,8 @@ void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
 void fields(auto& io, message::ListHealth& v) { io(v.only_own); }
 void fields(auto& io, message::AskReport& v) { io(v.examine); }
 void fields(auto& io, message::CheckStop& v) { io(v.node); }
+void fields(auto& /*io*/, message::AskVersion& /*v*/) {}
+void fields(auto& /*io*/, message::ListVersions& /*v*/) {}
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
@@ -98,11 +101,13 @@ void fields(auto& io, stream::Finding& v) {
   io(v.cause, v.remedy, v.scope.topic, v.scope.partition, v.scope.group);
 }
 void fields(auto& io, NodeReport& v) {
-  io(v.condition, v.condition.is_opening, v.condition.findings, v.serves, v.unreached);
+  io(v.condition, v.condition.is_opening, v.condition.findings, v.serves, v.unreached, v.release);
 }
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, KeyComparison& v) { io(v.objection, v.sample); }
 void fields(auto& io, Release& v) { io(v.level); }
+void fields(auto& io, NodeVersion& v) { io(v.node, v.version, v.protocol_level, v.auto_upgrade); }
+void fields(auto& io, ClusterVersions& v) { io(v.protocol_level, v.nodes); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }
 void fields(auto& io, ProbeResult& v) {
   io(v.has_leader, v.is_member, v.voters, v.last_epoch, v.last_index);
@@ -163,6 +168,13 @@ std::optional<std::uint32_t> level_of(const Response<Release>& response) {
   return std::nullopt;
 }
 
+// Up to 0.3, the level was the minor version.
+std::optional<NodeRelease> older_release(const Response<Release>& response) {
+  const auto level = level_of(response);
+  if (!level) return std::nullopt;
+  return NodeRelease{fmt::format("0.{}", *level), *level};
+}
+
 stream::Buffer encode_refusal(const Status& status) {
   encoding::Encoder out;
   out(status, false);
@@ -206,6 +218,8 @@ VARVE_RESPONSE(NodeReport);
 VARVE_RESPONSE(StopExplanation);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
+VARVE_RESPONSE(NodeRelease);
+VARVE_RESPONSE(ClusterVersions);
 VARVE_RESPONSE(Roster);
 VARVE_RESPONSE(StartState);
 VARVE_RESPONSE(LogCuts);

@@ -17,6 +17,7 @@
 
 namespace varve::inline v0::cluster {
 
+using stream::NodeRelease;
 using Endpoints = std::map<std::string, std::string, std::less<>>;
 
 // Commands ask the controller to change the metadata.
@@ -65,6 +66,7 @@ struct RecoverGroup {
   NodeId survivor = -1;
 };
 using PlacePartitions = stream::PlacePartitionsRequest;  // release 0.1 refuses it
+struct FinishUpgrade {};                                 // release 0.3 refuses it
 
 }  // namespace command
 
@@ -74,13 +76,14 @@ struct Command
                     command::AddPartitions, command::AlterConfig, command::WriteValues,
                     command::SetStartOffset, command::Reassign, command::SetReplicas,
                     command::Rebalance, command::Drain, command::RemoveNode, command::RecoverGroup,
-                    command::PlacePartitions> {
+                    command::PlacePartitions, command::FinishUpgrade> {
   using OneOf::OneOf;
 };
 
 struct Outcome {
   std::uint64_t position = 0;  // of the metadata that shows the command's effect or refusal
-  std::uint32_t result = 0;    // Register: the node's id; Rebalance: the partitions that change
+  // Register: the node's id; Rebalance: the partitions that change; FinishUpgrade: the level
+  std::uint32_t result = 0;
 };
 
 struct ReplicaLag {
@@ -156,6 +159,8 @@ struct NodeReport {
   // These two are set only by an examination.
   bool serves = false;  // it is ready, and is not stopping
   NodeIds unreached{};  // over the direct link
+
+  NodeRelease release{};
 };
 
 struct Release {
@@ -278,19 +283,25 @@ struct CheckStop {
   using Response = StopExplanation;
   NodeId node = -1;
 };
+struct AskVersion {
+  using Response = NodeRelease;
+};
+struct ListVersions {
+  using Response = ClusterVersions;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
 struct Message
-    : common::OneOf<message::Hello, message::Execute, message::Submit, message::Report,
-                    message::Discard, message::Elect, message::FetchProducers, message::Probe,
-                    message::Describe, message::ListPartitions, message::Recover,
-                    message::AskRelease, message::IsAwaited, message::AskRoster,
-                    message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
-                    message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
-                    message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts,
-                    message::AskReport, message::CheckStop> {
+    : common::OneOf<
+          message::Hello, message::Execute, message::Submit, message::Report, message::Discard,
+          message::Elect, message::FetchProducers, message::Probe, message::Describe,
+          message::ListPartitions, message::Recover, message::AskRelease, message::IsAwaited,
+          message::AskRoster, message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
+          message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
+          message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts,
+          message::AskReport, message::CheckStop, message::AskVersion, message::ListVersions> {
   using OneOf::OneOf;
 };
 
@@ -308,6 +319,9 @@ struct Response {
 
 // The protocol level of the node that was asked; nullopt if it has not replied.
 VARVE_EXPORT std::optional<std::uint32_t> level_of(const Response<Release>& response);
+
+// What that reply says of a node that refuses AskVersion.
+VARVE_EXPORT std::optional<NodeRelease> older_release(const Response<Release>& response);
 
 // The first byte of every request.
 inline constexpr std::byte control_tag{'C'};

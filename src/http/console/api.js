@@ -36,11 +36,12 @@
  * @typedef {Queue & {config: Setting[],
  *   partitions: (Jobs & {topic: string, partition: number, offset: number | null})[]}} QueueDetail
  * @typedef {{id: number, address: string, rack: string, state: string, alive: boolean,
- *   health: string, health_reason: string,
+ *   health: string, health_reason: string, version: string | null,
  *   replicas: number, leaders: number, replicas_out_of_sync: number, replicas_adding: number,
  *   replicas_removing: number}} ClusterNode
  * @typedef {{clustered: boolean, ready: boolean, node: number | null, controller: number | null,
- *   coordinator: number | null, partition_count: number, partitions_under_replicated: number,
+ *   coordinator: number | null, protocol_level: number,
+ *   partition_count: number, partitions_under_replicated: number,
  *   partitions_leaderless: number, partitions_moving: number, nodes: ClusterNode[]}} Cluster
  * @typedef {{topic: string, partition: number, leader: number | null, replicas: number[],
  *   in_sync: number[], adding: number[], removing: number[]}} UnsettledPartition

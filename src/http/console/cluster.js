@@ -45,6 +45,7 @@ const nodeTable = (cluster) => table(cluster.nodes, [
   },
   { title: 'Address', cell: (node) => h('code', {}, node.address) },
   { title: 'Rack', cell: (node) => node.rack },
+  { title: 'Version', cell: (node) => node.version ?? 'unknown' },
   { title: 'Moves', cell: (node) => moves(`${node.replicas_adding || ''}`, `${node.replicas_removing || ''}`) },
   { title: 'Replicas', numeric: true, cell: (node) => count(node.replicas) },
   { title: 'Leaders', numeric: true, cell: (node) => count(node.leaders) },
@@ -91,6 +92,7 @@ export function clusterPage(signal) {
         'Under-replicated': alarm(cluster.partitions_under_replicated, 'warn'),
         'Without a leader': alarm(cluster.partitions_leaderless, 'bad'),
         Moving: count(cluster.partitions_moving),
+        'Protocol level': `${cluster.protocol_level}`,
       }),
       card('Nodes', nodeTable(cluster)),
       card('Under-replicated, unwritable, leaderless and moving partitions', unsettledTable(unsettled))));

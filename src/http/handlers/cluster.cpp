@@ -20,6 +20,7 @@ Json node_or_null(std::int32_t node) { return node < 0 ? Json(nullptr) : Json(no
 Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
   Json endpoints = Json::object();
   for (const auto& [listener, address] : node.endpoints) endpoints[listener] = address;
+  const bool is_known = node.release.level != 0;
   return {{"id", node.id},
           {"address", node.address},
           {"rack", node.rack},
@@ -28,6 +29,8 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
           {"alive", node.alive},
           {"health", std::string(stream::to_text(node.condition.health))},
           {"health_reason", node.condition.reason},
+          {"version", is_known ? Json(node.release.version) : Json(nullptr)},
+          {"protocol_level", is_known ? Json(node.release.level) : Json(nullptr)},
           {"replicas", load.replicas},
           {"leaders", load.leaders},
           {"replicas_out_of_sync", load.out_of_sync},
@@ -135,6 +138,7 @@ void get_cluster(Exchange& exchange) {
                          {"node", node_or_null(view.self)},
                          {"controller", node_or_null(view.controller)},
                          {"coordinator", node_or_null(view.coordinator)},
+                         {"protocol_level", view.protocol_level},
                          {"partition_count", health.partitions},
                          {"partitions_under_replicated", health.under_replicated},
                          {"partitions_leaderless", health.leaderless},

@@ -26,6 +26,14 @@ constexpr std::string_view to_text(NodeState state) noexcept {
   return state == NodeState::draining ? "draining" : "decommissioned";
 }
 
+// What a node runs. The defaults stand for a node that has not told it.
+struct NodeRelease {
+  std::string version{};     // "0.4.0"; before that release, only like "0.3"
+  std::uint32_t level = 0;   // the latest protocol level that it supports
+  bool auto_upgrade = true;  // see cluster::Options
+  void fields(auto& io) { io(version, level, auto_upgrade); }
+};
+
 struct NodeInfo {
   std::int32_t id = -1;
   std::string address{};  // HOST:PORT of its cluster listener
@@ -35,6 +43,7 @@ struct NodeInfo {
   bool alive = false;
   std::size_t kept_copies = 0;  // see cluster::NodeDescription
   NodeCondition condition{};
+  NodeRelease release{};  // as last told
 };
 
 // What one node knows of its cluster. Immutable; a change makes a new one.
@@ -46,6 +55,7 @@ struct ClusterView {
   std::vector<NodeInfo> nodes{};          // ordered by id
   std::uint64_t elections = 0;            // that this node has won since it started
   std::vector<TopicMetadata> own_logs{};  // of the coordinator and the metadata, as topics
+  std::uint32_t protocol_level = 0;       // that the cluster uses
 
   const NodeInfo* find(std::int32_t id) const {
     const auto found = std::ranges::find(nodes, id, &NodeInfo::id);

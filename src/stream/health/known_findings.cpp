@@ -9,9 +9,11 @@
 #include <fmt/ranges.h>
 
 #include "stream/api/checks.hpp"
+#include "stream/base/features.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "stream/node/node_findings.hpp"
 #include "stream/share/group_settings.hpp"
+#include "varve/version.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -65,6 +67,18 @@ Findings findings_of_node(const NodeInfo& node, const Findings& reported) {
   return all;
 }
 
+void add_upgrade_finding(const ClusterView& view, Findings& all) {
+  const auto holder = std::ranges::find_if(
+      view.nodes, [](const NodeInfo& node) { return !node.release.auto_upgrade; });
+  if (holder == view.nodes.end() || view.protocol_level >= holder->release.level) return;
+  all.emplace_back(
+      checks::upgrade_held,
+      fmt::format("node {} has cluster.auto_upgrade=false, so the cluster stays at protocol level "
+                  "{}, without the features of varve {}",
+                  holder->id, view.protocol_level, holder->release.version),
+      "once all nodes are upgraded and you will not go back, run 'varve node finish-upgrade'");
+}
+
 void add_replication_findings(const TopicMetadata& topic, Findings& all) {
   const auto add = [&](const Check& check, const char* what, const char* remedy, auto has) {
     const auto first = std::ranges::find_if(topic.partitions, has);
@@ -113,6 +127,8 @@ ClusterView describe_nodes(Service& service) {
   if (const ClusterViewPtr view = service.catalog().cluster()) return *view;
   ClusterView alone{true, single_node_id, single_node_id, single_node_id};
   NodeInfo& node = alone.nodes.emplace_back(NodeInfo{.id = single_node_id, .alive = true});
+  node.release = {VARVE_VERSION_STRING, protocol_level_latest};
+  alone.protocol_level = protocol_level_latest;
   for (const Finding& one : service.direct().own_findings())
     if (one.check == to_text(Health::disk_full)) node.condition = {Health::disk_full, one.cause};
   return alone;
@@ -136,6 +152,7 @@ Findings known_findings(Service& service) {
   for (Finding& one : own) all.emplace_back(std::move(one)).node = view ? view->self : -1;
   if (view && !view->ready) return all;
   if (view) {
+    add_upgrade_finding(*view, all);
     for (const TopicPtr& topic : catalog.topics()) add_replication_findings(*topic, all);
     for (const TopicMetadata& log : view->own_logs) add_replication_findings(log, all);
   }

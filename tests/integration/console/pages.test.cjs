@@ -142,12 +142,12 @@ const steps = {
     await page.getByText('This broker is a single node').waitFor();
     const node = (id, more) => ({
       id, address: `10.0.0.${id}:7000`, rack: `rack-${id}`, state: 'active', alive: true, replicas: 9, leaders: 4,
-      health: more?.alive === false ? 'down' : 'up', health_reason: '',
+      health: more?.alive === false ? 'down' : 'up', health_reason: '', version: id === 2 ? '0.3' : '0.4.0',
       replicas_out_of_sync: 0, replicas_adding: 0, replicas_removing: 0, ...more,
     });
     await page.route('**/v1/cluster', (route) => route.fulfill({
       json: {
-        clustered: true, ready: true, node: 1, controller: 1, coordinator: 2, partition_count: 12,
+        clustered: true, ready: true, node: 1, controller: 1, coordinator: 2, protocol_level: 3, partition_count: 12,
         partitions_under_replicated: 2, partitions_leaderless: 1, partitions_moving: 1,
         nodes: [node(1), node(2, { rack: MARKUP, replicas_adding: 1 }),
           node(3, { alive: false, leaders: 0, replicas_out_of_sync: 2 }),
@@ -165,6 +165,7 @@ const steps = {
       },
     }));
     await page.getByText('3 of 4').waitFor();
+    await page.getByRole('cell', { name: '0.3', exact: true }).waitFor();
     await page.getByText('adding 2, removing 4').waitFor();
     assert.equal(await page.getByText('3: out of sync').count(), 2);
     assert.equal(await page.getByText(MARKUP).count(), 1);

@@ -8,8 +8,10 @@ from pathlib import Path
 
 from java_workload import FEATURES, JavaWorkload
 from rolling import RELEASED, SETTINGS, RollingUpgrade
-from varve_cluster import Cluster, Node
+from varve_cluster import Cluster, Node, json_lines, varve
 from varve_server import wait_until
+
+AUTO_UPGRADE = "cluster.auto_upgrade"
 
 
 class EncryptedUpgrade(RollingUpgrade):
@@ -61,16 +63,48 @@ class From_0_2(EncryptedUpgrade):
 
 
 class From_0_3(EncryptedUpgrade):
+    def upgrade_and_hold(self, node: Node) -> None:
+        node.settings[AUTO_UPGRADE] = "false"
+        self.replace(node, None)
+
+    def wait_for_versions(self, asked: Node, new: list[Node]) -> None:
+        def is_listed() -> bool:
+            rows = json_lines(varve("node", "list", asked.listen, "--json").stdout)
+            return {row["address"]: row["version"] == "0.3" for row in rows if row["version"]} == {
+                node.peer: node not in new for node in self.cluster.nodes}
+
+        wait_until(is_listed, "the versions", pause=0.2)
+
+    def assert_cannot_finish(self) -> None:
+        for asked in self.cluster.nodes:
+            self.assertRegex(varve("node", "finish-upgrade", asked.listen, check=False).stderr,
+                             "runs (varve 0.3|a release before 0.4)")
+
     def test_nodes_are_replaced_one_at_a_time_and_can_go_back(self) -> None:
+        first, second, third = nodes = self.cluster.nodes
+        self.wait_for_versions(first, [])
         self.recover_across_releases()
-        first, *others = self.cluster.nodes
-        for node in others:
-            self.upgrade(node)
-        self.replace(others[0], RELEASED)  # the protocol level has not risen
+        for count, node in enumerate(nodes, 1):
+            self.assert_cannot_finish()
+            self.upgrade_and_hold(node)
+            self.wait_for_versions(third, nodes[:count])
+            self.let_each_node_lead()
+            self.assertEqual(self.workload.offered_features(), [set(FEATURES)] * 3)
+        self.assertIn("upgrade-held", varve("health", "--json", "--broker", first.address,
+                                            check=False).stdout)
+
+        for node, end in [(first, first.kill), (second, second.stop), (third, third.kill)]:
+            end()
+            node.command = RELEASED
+            del node.settings[AUTO_UPGRADE]
+            node.start()
+            self.continue_in_health()
+        for node in nodes:
+            self.upgrade_and_hold(node)
         self.assertFalse(self.is_upgraded())
-        for node in (others[0], first):
-            self.upgrade(node)
-        wait_until(self.is_upgraded, "the new protocol level")
+        self.cluster.admin("node", "finish-upgrade")
+        self.assertTrue(self.is_upgraded())
+        self.let_each_node_lead()
         before = self.archived()
         wait_until(lambda: self.archived() - before, "uploads by the new release")
         subprocess.run([RELEASED, "node", "list", first.listen], check=True, capture_output=True)
