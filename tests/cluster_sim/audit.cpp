@@ -255,9 +255,9 @@ void audit_finally(World& world) {
     const auto missed = world.ledger.first_undelivered(world.features);
     return missed ? "a group does not get " + world.ledger.describe(*missed) : "";
   });
-  if (world.features.queues)
-    require_soon("a job is accepted or becomes a dead letter",
-                 [&] { return queue_problem(world); });
+  if (!world.features.queues) return;
+  require_soon("a job is accepted or becomes a dead letter", [&] { return queue_problem(world); });
+  require_no_finding(world, patience);
 }
 
 }  // namespace varve::cluster_sim

@@ -182,10 +182,12 @@ bool Diagnoses::is_lasting(const stream::Finding& finding) const {
       world_.ledger.has_excuses() || std::ranges::any_of(faulty_at_, [](const auto& one) {
         return one.first.first == Fault::data;
       });
-  // The last is about the application: its groups commit only now and then.
+  // The last two are about the application. Its groups commit only now and then, and its workers
+  // fail enough jobs to fill their small queue.
   return (finding.check == "kept-copies" && has_lost_data) ||
          (finding.check == "damaged" && world_.ledger.has_excuses()) ||
-         finding.check == "never-committed";
+         finding.check == "never-committed" ||
+         (finding.check == "queue-full" && world_.features.queues && world_.clients_write);
 }
 
 std::string Diagnoses::any_finding() {
