@@ -32,7 +32,7 @@ def publish_names(folder, release):
     """Does what the headless service's DNS records do."""
     pods = [f"{release}-{number}" for number in range(PODS_MAX)]
     hosts = folder / "hosts"
-    hosts.write_text("127.0.0.1 localhost\n" + "".join(
+    hosts.write_text("127.0.0.1 localhost kubernetes.default.svc\n" + "".join(
         f"{address_of(pod)} {pod}.{release}-nodes.{NAMESPACE}.svc\n" for pod in pods))
     run("mount", "--bind", hosts, "/etc/hosts")
 

@@ -58,23 +58,30 @@ class Chart(unittest.TestCase):
         self.assertEqual(pod_of(render(stopWaitSeconds=None, autoUpgrade=None)), pod_of(render()))
         self.assertNotIn("AUTO_UPGRADE", template({}).stdout)  # release 0.3 refuses it
 
-    def test_the_hook_gives_up_at_its_bounds(self) -> None:
-        """A command and a clock stand in for a cluster that always refuses, or is gone."""
+    def test_the_hook_gives_up_only_at_its_bounds(self) -> None:
+        """Scripts stand in for the clock, for DNS, and for a cluster that always refuses."""
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        scripts = {"varve": '[ "$2" = list ] && echo "$NODES"', "date": 'cat "$CLOCK"',
-                   "sleep": 'now=$(cat "$CLOCK"); echo $((now + 10)) >"$CLOCK"'}
+        scripts = {"varve": '[ "$2" = list ] && echo "$ANSWER"', "date": 'cat "$CLOCK"',
+                   "sleep": 'now=$(cat "$CLOCK"); echo $((now + 10)) >"$CLOCK"',
+                   "getent": 'echo "$NAMES" | grep -qx "$2"'}
         for name, script in scripts.items():
             (folder / name).write_text(f"#!/bin/sh\n{script}\n")
             (folder / name).chmod(0o700)
         pod = pod_of(render(stopWaitSeconds=200))
         self.assertEqual(pod["terminationGracePeriodSeconds"], 260)
         clock = folder / "clock"
-        for nodes, waited in [('{"address":"a:1"}', 200), ('{"address":"aa:1"}', 30), ("", 30)]:
+        names = "kubernetes.default.svc\npod"
+        for answer, known, waited in [
+                ('{"address":"pod:1","health":"up"}\n{"health":"no-majority"}', names, 200),
+                ("cannot connect", names, 200), ("cannot resolve", "", 200),
+                ("cannot resolve", "kubernetes.default.svc", 30),
+                ('{"address":"pod:1","health":"no-majority"}', names, 30),
+                ("pod:1 is not ready: it waits", names, 30)]:
             clock.write_text("0")
             subprocess.run(pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"], env={
-                "PATH": f"{folder}:{os.environ['PATH']}", "CLOCK": str(clock), "NODES": nodes,
-                "VARVE_CLUSTER_ADVERTISE": "a:1"})
-            self.assertEqual(int(clock.read_text()), waited)
+                "PATH": f"{folder}:{os.environ['PATH']}", "CLOCK": str(clock), "ANSWER": answer,
+                "NAMES": known, "VARVE_CLUSTER_ADVERTISE": "pod:1"})
+            self.assertEqual(int(clock.read_text()), waited, (answer, known))
 
     def test_mutual_tls_needs_a_certificate_for_the_operator(self):
         for config in ({"tls": {"client_certificates": "required"}},

@@ -150,8 +150,8 @@ class Kubernetes(unittest.TestCase):
         helm("upgrade", RELEASE, CHART, "--reuse-values", "--set", "config.log.level=info")
         # The StatefulSet does this itself before Kubernetes 1.37.
         kubectl("delete", "pod", last, "--wait=false")
-        # That takes longer than the hook waits for a cluster that does not answer.
-        wait_for(lambda: self.stopped or self.hook_output(last).count("is needed") > 16, "refusals")
+        # That takes longer than the hook waits for a node that serves nothing.
+        wait_for(lambda: self.stopped or self.hook_output(last).count("is needed") > 30, "refusals")
         self.assertEqual(self.stopped, {})
         self.client("produce", "rolling", text=RECORDS)
 

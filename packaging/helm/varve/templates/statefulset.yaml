@@ -109,8 +109,7 @@ spec:
             - {name: http, containerPort: 8080}
             - {name: cluster, containerPort: 7400}
           # A rolling update of Parallel pods ignores unready pods with lower numbers, and a hook that
-          # fails prevents nothing. So this one waits for as long as the cluster needs the node. It
-          # gives up once no node has listed this one for 30 s, as after an uninstall.
+          # fails prevents nothing. So this one waits for as long as the cluster may need the node.
           lifecycle:
             preStop:
               exec:
@@ -119,13 +118,22 @@ spec:
                   - -c
                   - |
                     self=$VARVE_CLUSTER_ADVERTISE nodes=$VARVE_CLUSTER_ADVERTISE,{{ include "varve.founders" . }}
-                    flags='--timeout 10s{{ if .Values.insecure }} --insecure{{ end }}'
-                    began=$(date +%s) listed=$(date +%s)
-                    until varve node can-stop "$nodes" "$self" $flags; do
-                      case $(varve node list "$nodes" --json $flags) in *\"$self\"*) listed=$(date +%s) ;; esac
+                    flags='--timeout 15s{{ if .Values.insecure }} --insecure{{ end }}'
+                    # The image may be of release 0.3.
+                    reserve=$(varve node can-stop --help | grep -o -m 1 -e --reserve)
+                    # A check that fails is no such answer: the other nodes may still be connected.
+                    is_useless() {
+                      varve node list "$self" --json $flags 2>&1 |
+                        grep -q -e "$self is not ready" -e "\"$self\".*\"no-majority\"" && return
+                      # DNS works and does not know this pod, so the release was uninstalled.
+                      getent hosts kubernetes.default.svc && ! getent hosts "${self%:*}"
+                    }
+                    began=$(date +%s) needed=$(date +%s)
+                    until varve node can-stop "$nodes" "$self" $reserve $flags; do
+                      is_useless >/dev/null || needed=$(date +%s)
                       now=$(date +%s)
-                      [ $((now - listed)) -lt 30 ] && [ $((now - began)) -lt {{ $stopWait }} ] || exit 1
-                      sleep 2
+                      [ $((now - needed)) -lt 30 ] && [ $((now - began)) -lt {{ $stopWait }} ] || exit 1
+                      sleep "1.$(date +%N)"
                     done
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
