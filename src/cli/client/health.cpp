@@ -1,5 +1,7 @@
 // varve health: prints the broker's diagnosis, and what only a client can see.
 #include <algorithm>
+#include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -42,22 +44,39 @@ class HealthReport {
     if (!client.has_value()) return client.error();
     const auto nodes = (*client)->call(wire::VarveHealthRequest{false}, 0);
     if (!nodes) {
-      // A release before 0.3 closes the connection.
-      const bool may_be_older = detail::cause_of(nodes.error()) == detail::Cause::connection_closed;
-      return may_be_older && ask_older(connection) ? Result<void>() : nodes.error();
+      if (detail::cause_of(nodes.error()) != detail::Cause::connection_closed) return nodes.error();
+      // A node that stops closes the connection, and a release before 0.3 always does.
+      if (!std::exchange(was_closed_, true)) return ask(connection, is_available);
+      return ask_older(connection) ? Result<void>() : nodes.error();
     }
     VARVE_CLI_TRY(add_all(*nodes));
+    if (!nodes->has_diagnosis) add_outdated();
     if (!is_available) return {};
     wire::MetadataRequest of_no_topic;
     of_no_topic.topics.emplace();
     const auto metadata = (*client)->call(of_no_topic, 4);
     if (!metadata) return metadata.error();
     check_addresses(connection, *metadata);
-    const auto data = (*client)->call(wire::VarveHealthRequest{true}, 0);
-    if (data) return add_all(*data);
-    return broker_error(
-        "a partition or the coordinator does not respond; after a crash wait for its recovery, and "
-        "otherwise check the disks");
+    auto data = (*client)->call(wire::VarveHealthRequest{.of_data = true, .of_both = true}, 0);
+    if (!data)
+      return broker_error(
+          "a partition or the coordinator does not respond; after a crash wait for its recovery, "
+          "and otherwise check the disks");
+    const auto subject = [](const Finding& one) {
+      return std::tie(one.check, one.node, one.topic, one.group);
+    };
+    std::erase_if(data->findings, [&](const Finding& one) {
+      return data->has_diagnosis && std::ranges::any_of(nodes->findings, [&](const Finding& shown) {
+               return subject(shown) == subject(one);
+             });
+    });
+    return add_all(*data);
+  }
+
+  void add_outdated() {
+    add({false, "node-outdated",
+         "the broker runs an older release, so not all of its faults are known",
+         "upgrade it, and read its log meanwhile"});
   }
 
   // It has no diagnosis, so Kafka's metadata is all that there is.
@@ -66,9 +85,7 @@ class HealthReport {
     if (!client.has_value()) return client.error();
     const auto metadata = (*client)->call(wire::MetadataRequest{}, 4);
     if (!metadata) return metadata.error();
-    add({false, "node-outdated",
-         "the broker runs an older release, so not all of its faults are known",
-         "upgrade it, and read its log meanwhile"});
+    add_outdated();
     using Partition = wire::MetadataResponse::Partition;
     const auto check = [&](const char* name, auto has) {
       std::ptrdiff_t count = 0;
@@ -120,6 +137,7 @@ class HealthReport {
   const HealthRequest& request_;
   Report report_;
   bool is_clean_ = true;
+  bool was_closed_ = false;
   Exit exit_ = Exit::ok;
 };
 

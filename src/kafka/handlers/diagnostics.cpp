@@ -25,6 +25,13 @@ void set_findings(wire::VarveHealthResponse& response, const stream::Findings& a
 stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& names) {
   const std::set<std::string> asked(names.begin(), names.end());
   stream::Findings all = stream::known_findings(call.service());
+  // In a cluster, a full disk that stops a topic is its finding no-write-quorum.
+  const auto full =
+      std::ranges::find(all, stream::to_text(stream::Health::disk_full), &stream::Finding::check);
+  if (full != all.end() && !call.catalog().cluster()) {
+    const stream::Finding of_all = *full;
+    for (const std::string& name : asked) all.emplace_back(of_all).scope.topic = name;
+  }
   std::erase_if(all, [&](const stream::Finding& one) {
     const stream::FindingScope& scope = one.scope;
     return scope.topic.empty() || !asked.contains(scope.topic) ||
@@ -51,14 +58,18 @@ void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResp
   }
   response.error = call.authorize_cluster(Operation::describe);
   if (response.error != Code::none) return;
-  const auto reply = [&response](stream::Findings all) {
+  response.has_diagnosis = true;
+  const bool of_both = request.of_both.value_or(false);
+  const auto reply = [&response, of_both](stream::Findings all) {
     // VarveStatus has it.
-    std::erase_if(all,
-                  [](const auto& one) { return one.check == stream::checks::unavailable.name; });
+    if (!of_both)
+      std::erase_if(all,
+                    [](const auto& one) { return one.check == stream::checks::unavailable.name; });
     set_findings(response, stream::abridged(std::move(all)));
   };
   if (!request.of_data) return reply(stream::known_findings(call.service()));
-  stream::probe_findings(*call.context().routed, call.then<stream::Findings>(reply));
+  const auto find = of_both ? stream::diagnose : stream::probe_findings;
+  find(*call.context().routed, call.then<stream::Findings>(reply));
 }
 
 void handle(Call& call, wire::VarveTransactionsRequest& /*request*/,

@@ -41,12 +41,13 @@ struct VarveHealthResponse {
   Code error = Code::none;
   NullableString message{};
   Array<Finding> findings{};
-  std::optional<bool> is_of_topics{};  // release 0.3 ignores the request's topics
+  std::optional<bool> is_of_topics{};   // release 0.3 ignores the request's topics
+  std::optional<bool> has_diagnosis{};  // release 0.3 has only some of the checks
   template <class A>
   void io(A& a) {
     a(error), a(message), a(findings);
   }
-  void tags(auto visit) { visit(0, is_of_topics); }
+  void tags(auto visit) { visit(0, is_of_topics), visit(1, has_diagnosis); }
 };
 
 struct VarveHealthRequest {
@@ -55,11 +56,12 @@ struct VarveHealthRequest {
   bool of_data = false;  // instead of the nodes; it waits for partitions and the coordinator
   // Instead of both, what is known about these. It needs no permission on the cluster.
   std::optional<Array<String>> topics{};
+  std::optional<bool> of_both{};  // with `of_data`: the whole diagnosis, from one moment
   template <class A>
   void io(A& a) {
     a(of_data);
   }
-  void tags(auto visit) { visit(0, topics); }
+  void tags(auto visit) { visit(0, topics), visit(1, of_both); }
 };
 
 struct VarveTransactionsResponse {

@@ -4,11 +4,13 @@ tests:
     input_series:
       - {series: 'varve_health_findings{job="a",check="store-hung",severity="warning"}', values: 1+0x10}
       - {series: 'varve_health_findings{job="a",check="disk-full",severity="error"}', values: 1+0x10}
+      - {series: 'varve_health_findings{job="a",check="disk-hung",severity="error"}', values: 1+0x10}
     promql_expr_test:
       - expr: count by (alertname, check) (ALERTS{alertstate="firing"})
         eval_time: 8m
         exp_samples:
           - {labels: '{alertname="VarveFindings",check="store-hung"}', value: 1}
+          - {labels: '{alertname="VarveFindings",check="disk-full"}', value: 1}
   - interval: 1m
     input_series:
       - {series: 'varve_group_partition_lag_records{group="g",topic="unread"}', values: 5+0x10}
