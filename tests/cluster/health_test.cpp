@@ -55,6 +55,15 @@ TEST_CASE("health: a node can stop if its partitions keep their quorums", "[heal
     CHECK(verdict(3) == "stop");
     reports[2].condition = full_disk_condition();
     CHECK(verdict(3) == "stop");
+    reports[2].serves = false;  // its test has failed
+    CHECK(verdict(3) == "wait");
+  }
+  SECTION("two disks are dead") {
+    reports[1] = reports[2] = {{Health::disk_hung}};
+    CHECK(verdict(1) == "stop");
+    CHECK(verdict(3) == "wait");
+    reports[1].serves = true;  // it has just recovered
+    CHECK(verdict(1) == "wait");
   }
   SECTION("another node has not replied") {
     reports.erase(2);
@@ -93,6 +102,45 @@ TEST_CASE("health: a node that has just stopped does not count for another's sto
   const StopExplanation explained = admin.explain_stop(2).value();
   CHECK(explained.check.blocking.size() == 2);
   CHECK_THAT(explained.causes.at(0), Catch::StartsWith("node 3 "));
+}
+
+TEST_CASE("health: of two nodes that reserve their stops, only one may stop", "[health]") {
+  TestCluster cluster;
+  cluster.start();
+  cluster.settle();
+  const Admin admin(cluster[1]);
+  const auto reserves = [&](std::int32_t node) {
+    const auto verdict = admin.reserve_stop(node);
+    return verdict && verdict->check.blocking.empty();
+  };
+  std::array<bool, 2> may_stop{};
+  REQUIRE(comes_true([&] {
+    std::thread other([&] { may_stop[1] = reserves(2); });
+    may_stop[0] = reserves(1);
+    other.join();
+    if (!may_stop[0] && !may_stop[1]) may_stop[1] = reserves(2);
+    return may_stop[0] || may_stop[1];
+  }));
+  CHECK(may_stop[0] != may_stop[1]);
+  CHECK_FALSE(admin.check_stop(3).value().blocking.empty());
+}
+
+TEST_CASE("health: a replica of the coordinator that cannot be opened is a finding", "[health]") {
+  TestCluster cluster;
+  cluster.start();
+  cluster.settle();
+  cluster.stop(3);
+  auto lock =
+      open_file_storage(cluster.node(3).directory / "_coordinator", false).value()->lock().value();
+  cluster.start();
+  const auto is_found = [&] {
+    return std::ranges::any_of(stream::known_findings(cluster.service(1)), [](const auto& one) {
+      return one.check == "replica-failed" && one.node == 3 && one.scope.topic == coordinator_topic;
+    });
+  };
+  CHECK(comes_true(is_found));
+  lock.reset();
+  CHECK(comes_true([&] { return !is_found(); }));
 }
 
 TEST_CASE("health: every node has the findings of the others", "[health]") {

@@ -151,10 +151,14 @@ class VARVE_EXPORT Admin {
 
   // Whether a node can be stopped now. From release 0.4 on, the other nodes test their disks and
   // links for it, which takes up to six election timeouts if one hangs. It reserves nothing, so stop
-  // one node at a time. Errors: broker_id_not_registered.
+  // one node at a time. A node whose disk has failed or hangs can always be stopped. Errors: broker_id_not_registered.
   Result<StopCheck> check_stop(std::int32_t node) const;
   // The same with the causes.
   Result<StopExplanation> explain_stop(std::int32_t node) const;
+  // The same for callers that do not know of each other. If nothing is blocking, the node counts for
+  // no other's stop for 30 s, within which the caller must stop it. Two calls at once may both be
+  // refused, so repeat it after a random pause. Nodes before release 0.4 reserve nothing.
+  Result<StopExplanation> reserve_stop(std::int32_t node) const;
 
   // If the asked node runs a release before 0.4, this calls the other nodes too, for up to 2 s each.
   // Only a node of 0.4 or later tells the cluster's level.

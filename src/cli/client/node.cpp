@@ -1,6 +1,7 @@
 // varve node list, can-stop, finish-upgrade, decommission, recommission, remove, import, readdress
 // and recover.
 #include <algorithm>
+#include <random>
 #include <sstream>
 #include <thread>
 
@@ -23,6 +24,7 @@ struct NodeRequest {
   std::shared_ptr<const Cipher> cipher{};
   bool wait = false;
   std::chrono::milliseconds patience{0};
+  bool reserve = false;
   bool detailed_exit = false;
   bool force = false;
   std::filesystem::path directory{};
@@ -135,11 +137,15 @@ std::string count_with_example(const std::vector<cluster::PartitionDescription>&
 Result<void> can_stop(const cluster::Admin& admin, const NodeRequest& request, Report& report,
                       const cluster::NodeDescription& target) {
   const auto deadline = std::chrono::steady_clock::now() + request.patience;
-  auto verdict = admin.explain_stop(target.id);
+  const auto check_once = [&] {
+    return request.reserve ? admin.reserve_stop(target.id) : admin.explain_stop(target.id);
+  };
+  std::random_device random;
+  auto verdict = check_once();
   while (verdict && !verdict->check.blocking.empty() &&
          std::chrono::steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    verdict = admin.explain_stop(target.id);
+    std::this_thread::sleep_for(std::chrono::milliseconds(250 + random() % 500));
+    verdict = check_once();
   }
   if (!verdict) return verdict.error();
   const cluster::StopCheck& check = verdict->check;
@@ -342,6 +348,8 @@ void add_node_commands(Command& varve) {
   stop.option("--wait-for", "DURATION", request.patience,
               duration_between(std::chrono::milliseconds(0), std::chrono::hours(24)),
               "How long to wait until they can (default: 0s)");
+  stop.flag("--reserve", request.reserve,
+            "On success, let no other node's check count on this one for 30 s");
   add_detailed_exit(stop, request.detailed_exit);
   on_admin(node.add_command("finish-upgrade",
                             "Raise the protocol level; no node can go back to an earlier release"),

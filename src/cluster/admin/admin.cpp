@@ -53,6 +53,15 @@ struct Admin::Impl {
     return reports;
   }
 
+  Result<StopExplanation> check_stop(const message::CheckStop& check) const {
+    auto explained = ask(check);
+    if (explained || explained.error() != stream::Errc::invalid_request) return explained;
+    VARVE_TRY_ASSIGN(const auto reports, last_reports());
+    if (!reports.contains(check.node)) return no_such_node(check.node).error();
+    VARVE_TRY_ASSIGN(auto described, ask(message::ListPartitions{}));
+    return explain_stop_of(check.node, std::move(described), reports);
+  }
+
   // For a release before 0.4. An upgraded node has the whole list, and any other tells its own level.
   Result<ClusterVersions> ask_each_version() const {
     VARVE_TRY_ASSIGN(const ClusterDescription all, ask(message::Describe{}));
@@ -118,12 +127,11 @@ Result<StopCheck> Admin::check_stop(std::int32_t node) const {
 }
 
 Result<StopExplanation> Admin::explain_stop(std::int32_t node) const {
-  auto explained = impl_->ask(message::CheckStop{node});
-  if (explained || explained.error() != stream::Errc::invalid_request) return explained;
-  VARVE_TRY_ASSIGN(const auto reports, impl_->last_reports());
-  if (!reports.contains(node)) return no_such_node(node).error();
-  VARVE_TRY_ASSIGN(auto described, partitions());
-  return explain_stop_of(node, std::move(described), reports);
+  return impl_->check_stop({node, false});
+}
+
+Result<StopExplanation> Admin::reserve_stop(std::int32_t node) const {
+  return impl_->check_stop({node, true});
 }
 
 Result<ClusterVersions> Admin::versions() const {

@@ -281,7 +281,7 @@ void Agent::handle(const std::string& /*from*/, const message::AskReport& ask,
 
 void Agent::handle(const std::string& /*from*/, const message::CheckStop& check,
                    const Respond<StopExplanation>& done) {
-  examiner_.check_stop(check.node, done);
+  check.reserve ? examiner_.reserve_stop(check.node, done) : examiner_.check_stop(check.node, done);
 }
 
 void Agent::handle(const std::string& /*from*/, const message::IsConfirmed& /*ask*/,

@@ -44,7 +44,9 @@ class DiskWatch::Listener final : public Logger {
 
 struct DiskWatch::Test {
   bool writes = false;
+  bool reads = false;
   Result<void> written{};
+  Result<void> read{};
   Micros took{0};
 };
 
@@ -87,11 +89,12 @@ void DiskWatch::begin_test() {
   // The test must not take the reserve.
   const bool suspect = (has_failed || out_of_space_) && core_.broker.disk->admits(probe_bytes);
   // A node that is refused leaves its directory empty.
-  const auto test = std::make_shared<Test>(Test{.writes = core_.identity.is_member()});
+  const auto test = std::make_shared<Test>(Test{core_.identity.is_member(), !waiters_.empty()});
   const auto run = [this, test, suspect] {
     const Clock::time_point began = Clock::now();
     if (test->writes) test->written = stream::write_disk_probe(*core_.broker.volume);
     test->took = std::chrono::duration_cast<Micros>(Clock::now() - began);
+    if (test->writes && test->reads) test->read = stream::read_disk_probe(*core_.broker.volume);
     return check_space(suspect);
   };
   core_.on_disk(
@@ -100,7 +103,7 @@ void DiskWatch::begin_test() {
         if (test->writes) note_sync(*test);
         out_of_space_ = !space && space.error() == varve::Errc::no_space;
         note_space();
-        for (const auto& done : waiters) done(test->written);
+        for (const auto& done : waiters) done(test->written ? test->read : test->written);
         if (!waiters_.empty() && !waiting_) begin_test();
       });
 }

@@ -23,7 +23,7 @@ class DiskWatch {
 
   // Also tells the DiskBudget which nodes are full.
   void tick(const Gossip& gossip);
-  // Calls `done` with the outcome of a write that begins after this call, unless the disk hangs.
+  // Calls `done` with the outcome of a write and a read that begin after this call, unless the disk hangs.
   void test_now(Done<Result<void>> done);
 
   DiskReading reading() const;

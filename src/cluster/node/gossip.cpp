@@ -273,11 +273,14 @@ bool Gossip::is_full(NodeId node) const {
   return peer != nullptr && peer->disk_full;
 }
 
-bool Gossip::may_lead(NodeId node) const {
-  if (!is_alive(node) || sheds_work(node)) return false;
-  if (node == core_.self()) return !core_.stopping;
+bool Gossip::is_stopping(NodeId node) const {
+  if (node == core_.self()) return core_.stopping;
   const Peer* const peer = find(node);
-  return peer != nullptr && !peer->stopping;
+  return peer != nullptr && peer->stopping;
+}
+
+bool Gossip::may_lead(NodeId node) const {
+  return is_alive(node) && !sheds_work(node) && !is_stopping(node);
 }
 
 bool Gossip::may_lead_since(NodeId node, Millis duration) const {

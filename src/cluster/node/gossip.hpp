@@ -60,6 +60,7 @@ class Gossip {
   // Whether the node is known to have restarted within that time.
   bool restarted_within(NodeId node, Millis duration) const;
   bool is_opening(NodeId node) const;  // it is alive, and has replicas left to open
+  bool is_stopping(NodeId node) const;
   bool is_full(NodeId node) const;
   bool sheds_work(NodeId node) const;
   bool may_lead(NodeId node) const;

@@ -42,13 +42,14 @@ void HealthWatch::tick() {
 
 // Not on the strand: a part that is busy must not make the node look dead.
 void HealthWatch::collect_findings(Done<stream::Findings> done) {
+  control_findings_.set(control_findings());
   core_.executor.post([this, tell = core_.on_strand<stream::Findings>(std::move(done))] {
-    tell(stream::abridged(core_.broker.findings.collect()));
+    tell(stream::abridged(core_.broker.findings.collect(), 1000));
   });
 }
 
-void HealthWatch::renew_findings() {
-  stream::Findings own;
+stream::Findings HealthWatch::control_findings() const {
+  stream::Findings own = replicas_.failures();
   if (const std::string reason = views_.status().waiting_for; !core_.ready && !reason.empty())
     own.emplace_back(stream::checks::starting, "it is not ready: " + reason,
                      "start a majority of the nodes, and read its log");
@@ -58,8 +59,11 @@ void HealthWatch::renew_findings() {
                      fmt::format("it reaches node {} only through another node", id),
                      "check the network between the two, and stop no other node meanwhile");
   }
-  control_findings_.set(std::move(own));
-  if (std::exchange(is_collecting_, true)) return;
+  return own;
+}
+
+void HealthWatch::renew_findings() {
+  if (std::exchange(is_collecting_, true)) return control_findings_.set(control_findings());
   collect_findings([this](stream::Findings all) {
     is_collecting_ = false;
     findings_ = std::move(all);

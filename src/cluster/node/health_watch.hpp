@@ -37,6 +37,7 @@ class HealthWatch {
     }
   };
 
+  stream::Findings control_findings() const;
   void renew_findings();
   void ask(NodeId id, const std::string& address);
   void ask_older(NodeId id, const std::string& address);

@@ -2,8 +2,11 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "cluster/node/replica_files.hpp"
 #include "cluster/node/restored_files.hpp"
+#include "stream/api/checks.hpp"
 #include "stream/api/service.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -424,6 +427,7 @@ void Replicas::configure(const GroupId& group, Slot& slot, const Assignment& wan
   slot.applied = std::move(next);
   const auto settings = resolve(slot.applied);
   if (!settings) return fail(group, slot, settings.error());
+  slot.failure.clear();
   partition->configure(*settings, [](const Status&) {});
 }
 
@@ -443,6 +447,7 @@ void Replicas::finish(const GroupId& group, const Result<void>& result,
                       const std::function<void(Slot&)>& on_success) {
   Slot& done = slots_[group];
   done.busy = false;
+  done.failure.clear();
   result ? on_success(done) : fail(group, done, result.error());
   due_.insert(group);
 }
@@ -451,12 +456,36 @@ void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {
   ++core_.broker.counters.storage_errors;
   if (group == coordinator_group && !slot.open) damage_.note(group, error);
   pause(group, slot);
+  slot.failure = error.message();
   if (std::exchange(slot.warned, true)) return;
   const TopicPartition name = core_.metadata->name_of(group);
   core_.broker.log(LogLevel::error, "replica_failed",
                    {{"topic", name.topic},
                     {"partition", std::int64_t{name.partition}},
                     {"error", error.message()}});
+}
+
+stream::Findings Replicas::failures() const {
+  stream::Findings all;
+  const auto add = [&](const GroupId& group, std::string_view why) {
+    const ReplicaDamage* const damage = damage_.find(group);
+    if (damage != nullptr) why = damage->reason;
+    if (damage == nullptr && why.empty()) return;
+    const Assignment* const assignment = core_.metadata->assignment(group);
+    if (assignment == nullptr || !assignment->has_host(core_.self())) return;
+    const TopicPartition name = core_.metadata->name_of(group);
+    all.emplace_back(
+        stream::checks::replica_failed,
+        fmt::format("it cannot use its replica of partition {} of '{}': {}", name.partition,
+                    name.topic, why.substr(0, why.find('\n'))),
+        damage != nullptr
+            ? "it is rebuilt once the other replicas have a leader; see replica_damaged"
+            : "fix the cause, and the node tries again; see replica_failed",
+        stream::FindingScope{name.topic, name.partition});
+  };
+  add(metadata_group, "");
+  for (const auto& [group, slot] : slots_) add(group, slot.failure);
+  return all;
 }
 
 void Replicas::log(LogLevel level, std::string_view event, const LocalReplica& replica) const {

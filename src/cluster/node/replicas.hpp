@@ -48,6 +48,8 @@ class Replicas {
       return !slot.open && !slot.warned && (slot.busy || due_.contains(one.first));
     });
   }
+  // Of assigned replicas that are damaged, or could not be opened or configured.
+  stream::Findings failures() const;
   // Call it when a replica knows its members.
   void note_begun(const GroupId& group);
   // Retires the replica's files, and opens it again, empty.
@@ -84,6 +86,7 @@ class Replicas {
     std::optional<Retirement> discard{};
     bool has_begun = false;  // `record` is to say so
     bool warned = false;
+    std::string failure{};         // of the last attempt
     bool may_be_restored = false;  // its files predate this start, and were not examined yet
     bool listed = false;           // the current copy of the metadata has assigned it to this node
     bool is_missing = false;       // it had no folder at the start; not logged yet

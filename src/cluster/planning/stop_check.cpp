@@ -70,10 +70,12 @@ class RemainingNodes {
     const auto found = reports_.find(id);
     if (found == reports_.end()) return "does not respond";
     const NodeCondition& now = found->second.condition;
-    // A full node stores no write, so stopping it costs none. It may need a restart to get space.
+    // A full node takes no records, and may need a restart to get space. Another full one that can
+    // still write stands in for it in the cluster's own logs, which use the reserve.
     const bool works = now.health == Health::up || now.health == Health::catching_up ||
                        now.health == Health::disk_slow || (is_full(id) && is_full(stopped_));
-    if (!works) return fmt::format("is {} ({})", stream::to_text(now.health), now.reason);
+    if (!works || (is_full(id) && !found->second.serves))
+      return fmt::format("is {} ({})", stream::to_text(now.health), now.reason);
     return found->second.serves ? "" : "is starting or stopping";
   }
 
@@ -90,6 +92,10 @@ class RemainingNodes {
 
 StopExplanation explain_stop_of(NodeId node, std::vector<PartitionDescription> partitions,
                                 const std::map<NodeId, NodeReport>& reports) {
+  // It stores nothing, and a restart may be the repair.
+  if (const auto own = reports.find(node);
+      own != reports.end() && has_dead_disk(own->second.condition.health) && !own->second.serves)
+    return {};
   const RemainingNodes remaining(node, reports);
   StopCheck check;
   std::set<NodeId> needed;

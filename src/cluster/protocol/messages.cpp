@@ -78,7 +78,7 @@ void fields(auto& io, message::AskRoster& v) {
 void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
 void fields(auto& io, message::ListHealth& v) { io(v.only_own); }
 void fields(auto& io, message::AskReport& v) { io(v.examine); }
-void fields(auto& io, message::CheckStop& v) { io(v.node); }
+void fields(auto& io, message::CheckStop& v) { io(v.node, v.reserve); }
 void fields(auto& /*io*/, message::AskVersion& /*v*/) {}
 void fields(auto& /*io*/, message::ListVersions& /*v*/) {}
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}

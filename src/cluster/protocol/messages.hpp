@@ -157,7 +157,7 @@ using NodeConditions = std::vector<ConditionOfNode>;
 struct NodeReport {
   NodeCondition condition{};  // with the members that ListHealth leaves out
   // These two are set only by an examination.
-  bool serves = false;  // it is ready, and is not stopping
+  bool serves = false;  // it is ready, has written to its disk, and is not about to stop
   NodeIds unreached{};  // over the direct link
 
   NodeRelease release{};
@@ -282,6 +282,7 @@ struct AskReport {
 struct CheckStop {
   using Response = StopExplanation;
   NodeId node = -1;
+  bool reserve = false;  // see Admin::reserve_stop()
 };
 struct AskVersion {
   using Response = NodeRelease;

@@ -27,11 +27,10 @@ void Examiner::check_stop(NodeId node, const Done<Response<StopExplanation>>& do
 
   std::vector<NodeRecord> asked;
   for (const auto& [id, other] : core_.metadata->nodes()) {
-    // Of the node itself, only a full disk matters.
-    if (id != node && !gossip_.is_down(id))
-      asked.push_back(other);
-    else
-      (*reports)[id].condition = gossip_.condition(id);
+    // Of the node itself, only a full or dead disk matters.
+    const NodeCondition last = gossip_.condition(id);
+    if (id == node || gossip_.is_down(id)) (*reports)[id].condition = last;
+    if (id == node ? has_dead_disk(last.health) : !gossip_.is_down(id)) asked.push_back(other);
   }
   const stream::Gather<std::uint8_t> all(asked.size(), [decide](const auto&) { decide(); });
   for (std::size_t i = 0; i < asked.size(); ++i) {
@@ -40,11 +39,31 @@ void Examiner::check_stop(NodeId node, const Done<Response<StopExplanation>>& do
       if (reply.status.ok()) (*reports)[id] = std::move(reply.value);
       if (reply.status.code == stream::Errc::invalid_request)  // an older release
         (*reports)[id] = {gossip_.is_full(id) ? full_disk_condition() : gossip_.condition(id),
-                          gossip_.is_alive(id)};
+                          gossip_.is_alive(id) && !gossip_.is_stopping(id)};
       slot(0);
     };
     core_.send(asked[i].address, message::AskReport{.examine = true}, patience, note);
   }
+}
+
+// The node withdraws before it looks at the others, so of two that ask at once, at most one succeeds.
+void Examiner::reserve_stop(NodeId node, const Done<Response<StopExplanation>>& done) {
+  if (node != core_.self()) {
+    if (!gossip_.is_alive(node)) return check_stop(node, done);  // it counts for no other anyway
+    const auto use = [this, node, done](const Response<StopExplanation>& reply) {
+      const bool is_older = reply.status.code == stream::Errc::invalid_request;
+      is_older ? check_stop(node, done) : done(reply);
+    };
+    return core_.send(core_.metadata->node(node)->address, message::CheckStop{node, true},
+                      3 * core_.node_timeout(), use);
+  }
+  ++reserving_;
+  check_stop(node, [this, done](const Response<StopExplanation>& verdict) {
+    --reserving_;
+    if (verdict.status.ok() && verdict.value.check.blocking.empty())
+      reserved_until_ = Clock::now() + std::chrono::seconds(30);
+    done(verdict);
+  });
 }
 
 void Examiner::examine(const Done<NodeReport>& done) {
@@ -54,7 +73,8 @@ void Examiner::examine(const Done<NodeReport>& done) {
     health_.collect_findings([this, report, written, done](stream::Findings findings) {
       report->condition = condition_after(*written);
       report->condition.findings = std::move(findings);
-      report->serves = core_.ready && !core_.stopping;
+      const bool is_leaving = core_.stopping || reserving_ > 0 || Clock::now() < reserved_until_;
+      report->serves = core_.ready && written->has_value() && !is_leaving;
       done(*report);
     });
   });
@@ -91,10 +111,10 @@ void Examiner::test_links(const Done<NodeIds>& done) {
 
 // The node's health changes only once a fault has lasted.
 NodeCondition Examiner::condition_after(const Result<void>& written) const {
-  if (core_.disk_full || (!written && written.error() == varve::Errc::no_space))
-    return full_disk_condition();
-  if (written) return gossip_.condition(core_.self());
-  return {Health::disk_failed, "it cannot write to its disk: " + written.error().code().message()};
+  if (written) return core_.disk_full ? full_disk_condition() : gossip_.condition(core_.self());
+  if (written.error() == varve::Errc::no_space) return full_disk_condition();
+  return {Health::disk_failed,
+          "a test of its disk has failed: " + written.error().code().message()};
 }
 
 }  // namespace varve::inline v0::cluster

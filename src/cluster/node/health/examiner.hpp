@@ -15,6 +15,7 @@ class Examiner {
       : core_(core), gossip_(gossip), disk_(disk), health_(health) {}
 
   void check_stop(NodeId node, const Done<Response<StopExplanation>>& done);
+  void reserve_stop(NodeId node, const Done<Response<StopExplanation>>& done);
   // Of this node. There is no reply while its disk hangs.
   void examine(const Done<NodeReport>& done);
 
@@ -26,6 +27,9 @@ class Examiner {
   const Gossip& gossip_;
   DiskWatch& disk_;
   HealthWatch& health_;
+  // This node counts for no other's stop while it is being checked for its own, or may stop.
+  int reserving_ = 0;
+  Clock::time_point reserved_until_{};
 };
 
 }  // namespace varve::inline v0::cluster
