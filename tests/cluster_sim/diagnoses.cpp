@@ -59,7 +59,7 @@ void Diagnoses::insist(Node& node, stream::Broker& broker) {
     const stream::TopicPartition address = world_.ledger.partitions()[id].address();
     const auto request = static_cast<Request>(scheduler().random().below(4));
     const Time began = scheduler().now();
-    waits_[node.host.id] = {node.session(), request, world_.ledger.partitions()[id].name(), began};
+    waits_[node.host.id] = {node.session(), request, address, began};
     std::int64_t end = INT64_MAX;
     const auto succeeds = [&] {
       if (request == Request::write) return write_once(world_, broker, id).has_value();
@@ -111,7 +111,7 @@ bool Diagnoses::has_had(Fault fault, std::int32_t id) const {
 }
 
 // Symptoms, such as "stalled" and "under-replicated", name no cause.
-bool Diagnoses::names_cause(const stream::Finding& finding, Request request) const {
+bool Diagnoses::names_cause(const stream::Finding& finding, const Wait& wait) const {
   using enum Fault;
   static const std::map<std::string, std::vector<Fault>> faults_by_check{
       {"down", {process, link, data}},
@@ -128,7 +128,11 @@ bool Diagnoses::names_cause(const stream::Finding& finding, Request request) con
       {"leaderless", {data}},
       {"tier-failing", {store}},
       {"store-hung", {store}}};
+  const Request request = wait.request;
+  const std::string& topic = finding.scope.topic;
+  const bool is_own_log = topic.starts_with('(');
   if (finding.check == "open-transaction") return request == Request::read_newest;
+  if (!topic.empty() && !is_own_log && topic != wait.subject.topic) return false;
   const auto found = faults_by_check.find(finding.check);
   return found != faults_by_check.end() && std::ranges::any_of(found->second, [&](Fault fault) {
            return has_had(fault, finding.node) &&
@@ -146,17 +150,18 @@ void Diagnoses::examine(Node& node) {
       node.session() != before.session)
     return;
   Wait& wait = found->second;
-  if (std::ranges::any_of(all, [&](const auto& one) { return names_cause(one, wait.request); }))
+  if (std::ranges::any_of(all, [&](const auto& one) { return names_cause(one, wait); }))
     wait.explained_at = scheduler().now();
   if (asked_at < wait.since + limit) return;
   count("check.stuck_client");
   if (wait.explained_at < asked_at - limit / 2) {
     constexpr std::array names{"a write to", "a commit for", "the oldest record of",
                                "the newest record of"};
-    violate("a stuck client has a finding that names the cause",
-            fmt::format("on node {}, {} {} takes {} s, with {}", node.host.id,
-                        names.at(static_cast<std::size_t>(wait.request)), wait.subject,
-                        (asked_at - wait.since) / 1s, describe_findings(all)));
+    violate(
+        "a stuck client has a finding that names the cause",
+        fmt::format("on node {}, {} {}-{} takes {} s, with {}", node.host.id,
+                    names.at(static_cast<std::size_t>(wait.request)), wait.subject.topic,
+                    wait.subject.partition, (asked_at - wait.since) / 1s, describe_findings(all)));
   }
 }
 

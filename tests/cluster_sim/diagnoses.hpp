@@ -29,7 +29,7 @@ class Diagnoses {
   struct Wait {
     std::uint32_t session = 0;
     Request request{};
-    std::string subject{};
+    stream::TopicPartition subject{};
     Time since{};
     Time explained_at{};
   };
@@ -37,7 +37,7 @@ class Diagnoses {
   void sample_faults();
   // Whether the node with that id, or any for -1, has had the fault lately.
   bool has_had(Fault fault, std::int32_t id) const;
-  bool names_cause(const stream::Finding& finding, Request request) const;
+  bool names_cause(const stream::Finding& finding, const Wait& wait) const;
   bool is_lasting(const stream::Finding& finding) const;
   void examine(Node& node);
 

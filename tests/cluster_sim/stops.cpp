@@ -1,5 +1,6 @@
 // Stops a node if Admin::check_stop allows it, and checks that this stops no partition.
 #include "cluster_sim/actions.hpp"
+#include "simos/network.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 
@@ -29,12 +30,33 @@ bool has_leader_of(World& world, std::int32_t stream::ClusterView::*role) {
   return has;
 }
 
+// A quorum across such a link works, but owes no write within Progress::limit.
+bool has_crawling_link(const World& world) {
+  return std::ranges::any_of(world.nodes, [&](const Node& from) {
+    return std::ranges::any_of(world.nodes, [&](const Node& to) {
+      return simos::network().link(from.host.id, to.host.id).bytes_per_second < 100'000;
+    });
+  });
+}
+
+// No test finds a damaged file that nothing has read yet.
+bool has_hidden_damage(Scene& scene) {
+  const Repairs& repairs = scene.world.repairs;
+  if (!repairs.has_lost_disk || repairs.lost_node == scene.node.host.id) return false;
+  if (repairs.lost_node == 0) return true;
+  const simos::Disk& disk = scene.world.node(repairs.lost_node).disk;
+  return !disk.has_failed && !disk.fails_reads;
+}
+
 std::optional<cluster::StopCheck> ask_any_node(Scene& scene) {
   Node& asked = scene.world.node(pick_number(scene.random, 1, scene.world.features.nodes));
   std::optional<cluster::StopCheck> check;
   if (!asked.answers()) return check;
   asked.call([&](stream::Broker& broker) {
-    if (auto found = cluster::Admin(broker).check_stop(scene.node.id)) check = *std::move(found);
+    const cluster::Admin admin(broker);
+    const std::int32_t id = scene.node.id;
+    if (auto found = scene.random.one_in(2) ? admin.reserve_stop(id) : admin.explain_stop(id))
+      check = std::move(found->check);
   });
   return check;
 }
@@ -44,7 +66,9 @@ std::optional<cluster::StopCheck> ask_any_node(Scene& scene) {
 bool stop_if_allowed(Scene& scene) {
   constexpr const char* rule = "a node that may be stopped is not needed";
   World& world = scene.world;
-  if (!scene.node.answers() || world.repairs.may_lack_replicas()) return false;
+  if (!scene.node.answers() || world.repairs.may_lack_replicas() || has_crawling_link(world) ||
+      has_hidden_damage(scene))
+    return false;
   const auto check = ask_any_node(scene);
   if (check && !check->blocking.empty()) count("check.stop_refused");
   if (!check || !check->blocking.empty()) return false;
