@@ -81,7 +81,7 @@ LIBRAFT = "src/raft/consensus/libraft/"
 CATCH_USERS = {"tests/support/catch.hpp", "tests/support/main.cpp"}
 
 # The only files of the cluster that delete folders. The last two delete no replica.
-MAY_REMOVE_FOLDERS = {"src/cluster/node/collector.cpp", "src/cluster/node/startup.cpp",
+MAY_REMOVE_FOLDERS = {"src/cluster/node/repair/collector.cpp", "src/cluster/node/start/startup.cpp",
                       "src/cluster/admin/import.cpp"}
 REMOVES_FOLDER = re.compile(r"\b(volume_?(\.|->)remove|remove_(log|all)|erase_partition)\(")
 
@@ -106,7 +106,7 @@ MAY_READ_ERROR_TEXT = {
     "src/cli/client/client.cpp", "src/cli/client/report.cpp", "src/grpc/client.cpp",
     "src/cli/serve/config_file.cpp", "src/json/record_json.cpp",
     # They rewrite names in a message, and nothing else depends on the result.
-    f"{DETAIL}/base/error_names.hpp", "src/cluster/node/transport.cpp",
+    f"{DETAIL}/base/error_names.hpp", "src/cluster/node/base/transport.cpp",
     "src/cli/serve/settings.cpp", "src/cli/serve/oauth_settings.cpp",
     # It tests the messages of a StorageBackend.
     f"{PUBLIC}/testing/storage_contract.hpp",

@@ -15,48 +15,48 @@ set(sources
     metadata/backup_metadata.cpp
     metadata/change_rules.cpp
     metadata/metadata.cpp
-    node/admission.cpp
     node/agent.cpp
     node/agent_messages.cpp
+    node/base/local_state.cpp
+    node/base/metadata_replica.cpp
+    node/base/relay.cpp
+    node/base/transport.cpp
     node/broker.cpp
-    node/clock_watch.cpp
     node/cluster_catalog.cpp
-    node/collector.cpp
-    node/command_audit.cpp
-    node/commands.cpp
-    node/controller.cpp
-    node/damage_list.cpp
-    node/descriptions.cpp
-    node/detours.cpp
     node/cluster_node.cpp
-    node/disk_watch.cpp
-    node/gossip.cpp
-    node/healer.cpp
+    node/controller/command_audit.cpp
+    node/controller/commands.cpp
+    node/controller/controller.cpp
+    node/controller/healer.cpp
+    node/controller/level_survey.cpp
+    node/controller/recovery.cpp
+    node/gossip/descriptions.cpp
+    node/gossip/detours.cpp
+    node/gossip/gossip.cpp
+    node/gossip/views.cpp
+    node/health/clock_watch.cpp
+    node/health/disk_watch.cpp
     node/health/examiner.cpp
-    node/health_watch.cpp
-    node/inquiry.cpp
-    node/kept_copies.cpp
-    node/level_survey.cpp
-    node/local_state.cpp
-    node/metadata_replica.cpp
-    node/move_throttle.cpp
-    node/next_step.cpp
-    node/overwritten_records.cpp
-    node/rebuilds.cpp
-    node/recovery.cpp
-    node/relay.cpp
-    node/replica_files.cpp
-    node/replicas.cpp
-    node/restore_guard.cpp
-    node/restore_leader.cpp
-    node/restore_survey.cpp
-    node/restored_files.cpp
-    node/start_gate.cpp
-    node/startup.cpp
-    node/steward.cpp
-    node/transport.cpp
-    node/views.cpp
-    node/voter_check.cpp
+    node/health/health_watch.cpp
+    node/repair/collector.cpp
+    node/repair/damage_list.cpp
+    node/repair/inquiry.cpp
+    node/repair/kept_copies.cpp
+    node/repair/overwritten_records.cpp
+    node/repair/rebuilds.cpp
+    node/replicas/move_throttle.cpp
+    node/replicas/next_step.cpp
+    node/replicas/replica_files.cpp
+    node/replicas/replicas.cpp
+    node/replicas/steward.cpp
+    node/replicas/voter_check.cpp
+    node/restore/restore_guard.cpp
+    node/restore/restore_leader.cpp
+    node/restore/restore_survey.cpp
+    node/restore/restored_files.cpp
+    node/start/admission.cpp
+    node/start/start_gate.cpp
+    node/start/startup.cpp
     planning/disposal.cpp
     planning/placement.cpp
     planning/planner.cpp

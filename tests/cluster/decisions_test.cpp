@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <set>
 
-#include "cluster/node/next_step.hpp"
-#include "cluster/node/recovery.hpp"
+#include "cluster/node/controller/recovery.hpp"
+#include "cluster/node/replicas/next_step.hpp"
 #include "cluster/planning/placement.hpp"
 #include "support/catch.hpp"
 

@@ -1,6 +1,6 @@
 // Nodes that can serve different numbers of replicas.
 #include "cluster/golden_samples.hpp"
-#include "cluster/node/capacity_hint.hpp"
+#include "cluster/node/gossip/capacity_hint.hpp"
 #include "cluster/planning/placement.hpp"
 #include "cluster/test_cluster.hpp"
 

@@ -1,7 +1,7 @@
 // The metadata stops release 0.1 after an upgrade or a restore. tests/integration/upgrade runs it.
 #include "cluster/golden_samples.hpp"
 #include "cluster/metadata/record_format.hpp"
-#include "cluster/node/restore_survey.hpp"
+#include "cluster/node/restore/restore_survey.hpp"
 #include "cluster/test_cluster.hpp"
 #include "cluster/unfinished_upgrade.hpp"
 #include "raft/protocol/envelope.hpp"

@@ -7,8 +7,8 @@
 
 #include "cluster/admin/stopped_directory.hpp"
 #include "cluster/metadata/backup_metadata.hpp"
-#include "cluster/node/replica_files.hpp"
-#include "cluster/node/startup.hpp"
+#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/start/startup.hpp"
 #include "cluster/planning/planner.hpp"
 #include "stream/backup/backup_messages.hpp"
 #include "stream/backup/broker_directory.hpp"

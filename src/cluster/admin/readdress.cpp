@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "cluster/admin/stopped_directory.hpp"
-#include "cluster/node/local_state.hpp"
-#include "cluster/node/startup.hpp"
+#include "cluster/node/base/local_state.hpp"
+#include "cluster/node/start/startup.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {

@@ -1,7 +1,7 @@
 // Forced recovery of the metadata, on a node that is stopped.
 #include "cluster/admin/stopped_directory.hpp"
-#include "cluster/node/kept_copies.hpp"
-#include "cluster/node/local_state.hpp"
+#include "cluster/node/base/local_state.hpp"
+#include "cluster/node/repair/kept_copies.hpp"
 #include "varve/cluster/broker.hpp"
 #include "varve/raft/node.hpp"
 

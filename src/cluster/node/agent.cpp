@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "cluster/node/startup.hpp"
+#include "cluster/node/start/startup.hpp"
 #include "cluster/protocol/relayed.hpp"
 #include "stream/api/service.hpp"
 #include "varve/detail/base/try.hpp"

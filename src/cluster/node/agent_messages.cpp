@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include "cluster/node/agent.hpp"
-#include "cluster/node/command_audit.hpp"
-#include "cluster/node/recovery.hpp"
+#include "cluster/node/controller/command_audit.hpp"
+#include "cluster/node/controller/recovery.hpp"
 #include "cluster/restore/restore_plan.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/key_sample.hpp"

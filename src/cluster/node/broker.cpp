@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cluster/node/cluster_node.hpp"
-#include "cluster/node/startup.hpp"
+#include "cluster/node/start/startup.hpp"
 #include "cluster/routing/routing_service.hpp"
 #include "stream/topic/broker_options.hpp"
 #include "stream/topic/topic_rules.hpp"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cluster/metadata/backup_metadata.hpp"
-#include "cluster/node/partition_cache.hpp"
+#include "cluster/node/replicas/partition_cache.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/topic/topic_rules.hpp"

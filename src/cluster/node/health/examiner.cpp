@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "cluster/node/views.hpp"
+#include "cluster/node/gossip/views.hpp"
 #include "cluster/planning/stop_check.hpp"
 
 namespace varve::inline v0::cluster {

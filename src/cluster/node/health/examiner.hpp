@@ -2,9 +2,9 @@
 // disk and its links for that.
 #pragma once
 
-#include "cluster/node/disk_watch.hpp"
-#include "cluster/node/gossip.hpp"
-#include "cluster/node/health_watch.hpp"
+#include "cluster/node/gossip/gossip.hpp"
+#include "cluster/node/health/disk_watch.hpp"
+#include "cluster/node/health/health_watch.hpp"
 
 namespace varve::inline v0::cluster {
 

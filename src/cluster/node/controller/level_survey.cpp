@@ -1,0 +1,53 @@
+#include "cluster/node/controller/level_survey.hpp"
+
+#include <utility>
+
+namespace varve::inline v0::cluster {
+namespace {
+
+// `done` gets nullopt if the node does not reply.
+void ask_release(NodeCore& core, const std::string& address,
+                 Done<std::optional<NodeRelease>> done) {
+  const auto use = [&core, address, done = std::move(done)](Response<NodeRelease> reply) {
+    if (reply.status.ok()) return done(std::move(reply.value));
+    if (reply.status.code != stream::Errc::invalid_request) return done(std::nullopt);
+    core.send(address, message::AskRelease{}, core.node_timeout(),
+              [done](const Response<Release>& older) { done(older_release(older)); });
+  };
+  core.send(address, message::AskVersion{}, core.node_timeout(), use);
+}
+
+}  // namespace
+
+std::vector<std::string> LevelSurvey::addresses() const {
+  std::vector<std::string> all;
+  for (const auto& [id, node] : core_.metadata->nodes()) all.push_back(node.address);
+  for (const NodeRecord& node : core_.identity.founders)
+    if (!core_.metadata->cluster()) all.push_back(node.address);
+  return all;
+}
+
+void LevelSurvey::start() {
+  if (std::exchange(running_, true)) return;
+  using Reply = std::optional<NodeRelease>;
+  result_.reset();
+  asked_ = addresses();
+  const auto use = [this, asked = asked_](const std::vector<Reply>& replies) {
+    running_ = false;
+    CommonLevel& common = result_.emplace();
+    for (std::size_t i = 0; i < asked.size(); ++i) common.add(asked[i], replies[i]);
+    on_done_();
+  };
+  const stream::Gather<Reply> all(asked_.size(), use);
+  for (std::size_t i = 0; i < asked_.size(); ++i) ask_release(core_, asked_[i], all.slot(i));
+}
+
+std::optional<CommonLevel> LevelSurvey::take() {
+  auto result = std::exchange(result_, std::nullopt);
+  if (result && asked_ != addresses()) result.reset();
+  return result;
+}
+
+void LevelSurvey::invalidate() { asked_.clear(); }
+
+}  // namespace varve::inline v0::cluster
