@@ -4,7 +4,9 @@
 #include "cluster/planning/stop_check.hpp"
 #include "cluster/test_cluster.hpp"
 #include "stream/api/checks.hpp"
+#include "stream/base/id_budget.hpp"
 #include "stream/health/diagnosis.hpp"
+#include "varve/detail/base/certificate_registry.hpp"
 #include "varve/tier/object_store.hpp"
 
 namespace varve::cluster {
@@ -157,6 +159,27 @@ TEST_CASE("health: every node has the findings of the others", "[health]") {
   CHECK(comes_true([&] { return findings() == stream::Findings{finding}; }));
   slot.clear();
   CHECK(comes_true([&] { return findings().empty(); }));
+}
+
+TEST_CASE("health: a refusal at a limit and unusable TLS files are findings", "[health]") {
+  TestCluster cluster(1);
+  cluster.start();
+  const auto count = [&](std::string_view check) {
+    return std::ranges::count(stream::known_findings(cluster.service(1)), check,
+                              &stream::Finding::check);
+  };
+  stream::IdBudget budget(ClusterNode::of(cluster.service(1))->context(),
+                          stream::IdBudget::Kind::groups);
+  stream::Deferred after;
+  REQUIRE(budget.admit({"g", 1, true}, after).ok());
+  CHECK(count("limit-reached") == 0);
+  REQUIRE_FALSE(budget.admit({"g", budget.limit().bytes, true}, after).ok());
+  CHECK(count("limit-reached") == 1);
+
+  detail::publish_certificates(&cluster, {{.file = "/tls.crt", .reload_failing = true}});
+  CHECK(count("certificate-reload") == 1);
+  detail::withdraw_certificates(&cluster);
+  CHECK(count("certificate-reload") == 0);
 }
 
 TEST_CASE("health: a store that hangs is a finding", "[health]") {

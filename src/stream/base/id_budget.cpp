@@ -137,6 +137,8 @@ Status IdBudget::admit(const Demand& demand, Deferred& after) {
   const std::lock_guard lock(mutex_);
   if (const char* setting = exceeded(demand)) {
     ++(context_.counters.*terms_of(kind_).refusals);
+    refused_for_ = setting;
+    refused_at_ = Clock::now();
     if (is_due(next_refusal_warning_, std::chrono::minutes(1)))
       warn("id_limit_reached", setting, after);
     return {Errc::policy_violation, fmt::format("the broker is at a limit; {}, or raise {}",
@@ -162,6 +164,18 @@ void IdBudget::warn(const char* event, const char* setting, Deferred& after) con
                  {"largest_family", family},
                  {"advice", advice}});
   });
+}
+
+// Only a refusal shows a full budget, because idle names are evicted when room is needed.
+void IdBudget::report(Findings& all) const {
+  static constexpr Check limit_reached{"limit-reached", Severity::error};
+  const std::lock_guard lock(mutex_);
+  if (refused_for_ == nullptr || Clock::now() - refused_at_ > std::chrono::minutes(1)) return;
+  all.emplace_back(
+      limit_reached,
+      fmt::format("clients were refused at the limit {} within the last minute", refused_for_),
+      fmt::format("{}, or raise the setting; see id_limit_reached in the log",
+                  terms_of(kind_).remedy));
 }
 
 bool IdBudget::take_sweep() {

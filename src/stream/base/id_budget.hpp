@@ -81,6 +81,8 @@ class VARVE_EXPORT IdBudget {
   const char* nearly_exceeded() const;
   void warn(const char* event, const char* setting, Deferred& after) const;
 
+  void report(Findings& all) const;
+
   Context& context_;
   const Kind kind_;
 
@@ -90,6 +92,9 @@ class VARVE_EXPORT IdBudget {
   Clock::time_point next_warning_{};
   Clock::time_point next_refusal_warning_{};
   Clock::time_point next_sweep_{};
+  const char* refused_for_ = nullptr;  // the setting of the last refusal
+  Clock::time_point refused_at_{};
+  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

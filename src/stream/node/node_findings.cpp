@@ -6,6 +6,7 @@
 
 #include "stream/api/checks.hpp"
 #include "stream/node/broker_node.hpp"
+#include "varve/certificates.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -39,6 +40,19 @@ std::vector<PartitionDescription> faults_in(const BrokerNode& node, const TopicM
     if (!status.ok() || !status.message.empty()) all.push_back({id, std::move(status)});
   }
   return all;
+}
+
+// Of the whole process.
+void add_certificate_findings(Findings& all) {
+  static constexpr Check certificate{"certificate-reload", Severity::warning};
+  for (const CertificateStatus& one : certificate_status()) {
+    if (!one.reload_failing) continue;
+    all.emplace_back(certificate,
+                     fmt::format("the TLS files with {} cannot be loaded, so their earlier content "
+                                 "is in use and the next start would fail",
+                                 one.file.string()),
+                     "repair them; see certificate_reload_failed in the log");
+  }
 }
 
 }  // namespace
@@ -87,6 +101,12 @@ void add_node_findings(BrokerNode& node, Findings& all) {
   if (is_single && counters.disk_full != 0)
     all.push_back(
         health_finding(Health::disk_full, "the broker refuses producers for lack of disk space"));
+  // A cluster does not follow one clock; see clock-skew.
+  if (const std::uint64_t delay = counters.expiry_delay_seconds; is_single && delay > 60)
+    all.emplace_back(checks::clock_skew,
+                     fmt::format("the clock has jumped ahead, so expiry lags by {} s", delay),
+                     "correct the clock; if it is right, wait, or restart the broker");
+  add_certificate_findings(all);
   if (node.tiering() != nullptr && node.tiering()->is_failing())
     all.emplace_back(checks::tier_failing,
                      "work on the object store is failing, so the disk can fill",
