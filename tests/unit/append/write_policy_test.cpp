@@ -23,7 +23,8 @@ struct PlannedLog {
   std::uint64_t end = 0;
 };
 
-TEST_CASE("write policy: small syncs overwrite zeros, which are written in small steps", "[append]") {
+TEST_CASE("write policy: small syncs overwrite zeros, which are written in small steps",
+          "[append]") {
   const std::uint64_t bytes = GENERATE(200u, 4200u, 17'000u, 32'000u);
   PlannedLog log;
   log.sync(bytes, 4);
