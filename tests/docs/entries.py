@@ -22,6 +22,7 @@ EVENT_SITES = [
     rf"LogLevel::\w+,\s*({NAME})",
     rf"({NAME}),\s*LogLevel::\w+,",  # the core's table
     rf"\bevents(?:\.push_back\(| = \{{)\s*\{{({NAME})",  # the controller's plans
+    rf"\bevent\.name == ({NAME})",
     rf"\bwarn\(({NAME}),",
 ]
 
