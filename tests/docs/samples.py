@@ -27,7 +27,8 @@ def samples(page):
         if SKIP.fullmatch(lines[line - 3]):
             continue
         if address := ADDRESS.search(code):
-            sys.exit(f"{page}:{line}: the sample uses {address[0]}; put <!-- not run: REASON --> above it")
+            sys.exit(f"{page}:{line}: the sample uses {address[0]}; "
+                     "put <!-- not run: REASON --> above it")
         yield f"{page}:{line}", line, code
 
 
@@ -56,19 +57,21 @@ def run_page(program, page):
         Path(folder, "varve.keys").write_text(f"1 {'5a' * 32}\n")
         Path(folder, "varve.keys").chmod(0o600)
         for name, _, _ in samples(page):
-            done = subprocess.run([program, name], cwd=folder, stdin=subprocess.DEVNULL, capture_output=True,
-                                  text=True, timeout=120, check=False)
-            results.append(f"{name}: exit status {done.returncode}\n{done.stderr}" if done.returncode else "")
+            done = subprocess.run([program, name], cwd=folder, stdin=subprocess.DEVNULL,
+                                  capture_output=True, text=True, timeout=120, check=False)
+            failure = f"{name}: exit status {done.returncode}\n{done.stderr}"
+            results.append(failure if done.returncode else "")
     return results
 
 
 def run(program, pages):
     with ThreadPoolExecutor(4) as pool:
-        results = [text for texts in pool.map(lambda page: run_page(program, page), pages) for text in texts]
+        results = sum(pool.map(lambda page: run_page(program, page), pages), [])
     failures = [text for text in results if text]
     print("".join(failures) + f"{len(results) - len(failures)} of {len(results)} samples ran")
     sys.exit(1 if failures or not results else 0)
 
 
 if __name__ == "__main__":
-    {"write": write, "run": run}[sys.argv[1]](Path(sys.argv[2]), [Path(page) for page in sys.argv[3:]])
+    command, file, *names = sys.argv[1:]
+    {"write": write, "run": run}[command](Path(file), [Path(name) for name in names])

@@ -31,7 +31,7 @@ class VarveLibraftConan(ConanFile):  # type: ignore[misc]  # Conan has no type i
         cmake_layout(self, src_folder="src")
 
     def source(self) -> None:
-        # The second address has no file name, from which Conan would learn the archive's format.
+        # Conan takes the format from the file name, and the second address has none.
         get(self, **self.conan_data["sources"][self.version], filename="raft.tar.gz", strip_root=True)
 
     def generate(self) -> None:
