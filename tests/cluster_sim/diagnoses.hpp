@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster_sim/node.hpp"
+#include "stream/api/common.hpp"
 #include "stream/api/finding.hpp"
 
 namespace varve::cluster_sim {
