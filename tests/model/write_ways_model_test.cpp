@@ -68,10 +68,10 @@ struct WritePhase {
 };
 
 constexpr std::array<WritePhase, 6> write_phases{{
-    {200, 1, 12, false, 0},            // overwrite, in small pages
-    {5000, 14, 24, false, 16u << 10},  // overwrite, in pages that are not mapped ahead
-    {70'000, 1, 24, true, 16u << 10},  // overwrite, by system calls
-    {3000, 100, 8, false, 16u << 10},  // write once, in pages made on demand
+    {200, 1, 12, false, 0},            // overwrite, through the mapping
+    {20'000, 1, 24, true, 0},          // overwrite, by system calls
+    {5000, 14, 24, false, 16u << 10},  // write once, in pages made on demand
+    {3000, 100, 8, false, 16u << 10},  // the same, and unmapped before each sync
     {200'000, 2, 6, true, 0},          // write once, by system calls
     {7000, 2000, 1, false, 2u << 20},  // stream
 }};
