@@ -278,11 +278,14 @@ TEST_CASE("no space: what a killed log had reserved makes room for the manifest 
   const auto storage =
       std::make_shared<FaultyStorage>(open_file_storage(directory.path(), false).value());
   Options options = small_log();
-  if (GENERATE(false, true)) options.replicator = std::make_shared<LoneReplicator>();
+  const LoneReplica replica;
+  if (GENERATE(false, true)) options.replicator = replica.replicator;
   options.segment_bytes = 1u << 20;
   Child child([&](const PipeEnd&, const PipeEnd&) -> int {
     auto log = Log::open(storage, options);
-    ::_exit(log && append_text(*log, "kept", {Ack::disk}) ? 0 : 1);
+    if (!log || !append_text(*log, "kept", {Ack::disk})) ::_exit(1);
+    // An idle replica would need no manifest.
+    ::_exit(!options.replicator || replica.log().append(std::vector{control("unsynced")}) ? 0 : 1);
   });
   REQUIRE(child.wait() == 0);
   storage->inject({.ops = {StorageOp::write},
