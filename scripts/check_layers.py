@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Fails on an include that points up the layers, an include cycle, a file outside any layer, or
-code that reads an error's text.
+"""Fails on an include that points up the layers, an include cycle, a file outside any layer,
+code that reads an error's text, or a loop that gcc 12 miscompiles.
 
 A file may include public headers of the core, its own folder, and the folders that CORE, MODULES
 or FOLDERS allow it. docs/internals/architecture.md describes the layers.
@@ -114,6 +114,9 @@ MAY_READ_ERROR_TEXT = {
     "src/auth/bearer_message.cpp", "src/auth/sasl.cpp", "src/auth/scram.cpp",
 }
 
+# gcc 12 destroys a variable that the condition of a for loop declares before it runs the increment.
+MISCOMPILED_LOOP = re.compile(
+    r"\bfor \((?:[^;{}:]|::)*;\s*(?:const )?auto[&*]* (\w+) = [^;]*;\s*[^;{)\s][^;{)]*\b\1\b")
 SOURCE_SUFFIXES = {".hpp", ".cpp", ".h", ".c", ".py", ".js"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^">]+)[">]', re.MULTILINE)
 STANDARD = re.compile(r"[a-z_0-9]+")
@@ -260,10 +263,21 @@ def check_error_texts(root: Path, errors: list[str]) -> None:
                               for line in error_text_reads(file.read_text(encoding="utf-8")))
 
 
+def check_loops(root: Path, errors: list[str]) -> None:
+    for folder in ("include", "src", "examples", "bench", "tests"):
+        for file in sorted((root / folder).rglob("*.[ch]pp")):
+            source = file.read_text(encoding="utf-8")
+            for loop in MISCOMPILED_LOOP.finditer(source):
+                line = source.count("\n", 0, loop.start()) + 1
+                errors.append(f"{file.relative_to(root)}:{line}: gcc 12 miscompiles this loop; "
+                              f"declare '{loop[1]}' before its condition")
+
+
 def main() -> int:
     errors: list[str] = []
     check_tests(errors)
     check_error_texts(ROOT, errors)
+    check_loops(ROOT, errors)
     paths = sorted(str(path.relative_to(ROOT))
                    for folder in ("include", "src", "examples")
                    for path in (ROOT / folder).rglob("*.[ch]pp"))

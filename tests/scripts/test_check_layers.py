@@ -1,4 +1,4 @@
-"""The check that no code decides by an error's text."""
+"""The checks that no code decides by an error's text, or has a loop that gcc 12 miscompiles."""
 
 import runpy
 import tempfile
@@ -19,13 +19,13 @@ VIOLATIONS = {
 }
 
 
-def faults(files: dict[str, str]) -> list[str]:
+def faults(files: dict[str, str], check: str = "check_error_texts") -> list[str]:
     with tempfile.TemporaryDirectory() as folder:
         for path, text in files.items():
             (Path(folder) / path).parent.mkdir(parents=True, exist_ok=True)
             (Path(folder) / path).write_text(f"\n{text}\n", encoding="utf-8")
         errors: list[str] = []
-        CHECK["check_error_texts"](Path(folder), errors)
+        CHECK[check](Path(folder), errors)
         return sorted(error.partition(": ")[0] for error in errors)
 
 
@@ -41,6 +41,15 @@ class ErrorTexts(unittest.TestCase):
         parse = 'message.find(") are damaged");'
         files = {"src/common/legacy_error_texts.hpp": parse, "src/common/b.hpp": parse}
         self.assertEqual(faults(files), ["src/common/b.hpp:2"])
+
+
+class Loops(unittest.TestCase):
+    def test_only_an_increment_that_uses_the_condition_s_variable_is_found(self) -> None:
+        files = {"src/a.cpp": "for (int at = 0; const auto run = first(at);\n at = run->end) {}",
+                 "src/b.cpp": "for (Items items(json); auto item = items.next();) use(item);",
+                 "src/d.cpp": "for (int one : all) add(one);\nauto sum = get();\nreturn sum;",
+                 "src/c.cpp": "for (int at = 0; auto item = next(); ++at) use(item);"}
+        self.assertEqual(faults(files, "check_loops"), ["src/a.cpp:2"])
 
 
 if __name__ == "__main__":

@@ -73,8 +73,8 @@ Clock::time_point SharePartition::next_delay() const {
 
 Clock::time_point SharePartition::next_expiry() const {
   auto next = next_delay();
-  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::running, from);
-       from = run->end)
+  for (auto run = runs_.first(ShareState::running); run;
+       run = runs_.first(ShareState::running, run->end))
     next = std::min(next, run->lock->until);
   return next;
 }
@@ -133,7 +133,7 @@ void SharePartition::judge(ShareRun run, ShareVerdict verdict, Clock::time_point
 
 // A locked record stays, so that its holder can still acknowledge it.
 void SharePartition::skip(std::int64_t begin, std::int64_t end) {
-  for (std::int64_t from = begin; const auto run = runs_.first(from, end); from = run->end) {
+  for (auto run = runs_.first(begin, end); run; run = runs_.first(run->end, end)) {
     if (run->state() == ShareState::dead)
       discard(*run);
     else if (!run->lock)
@@ -231,7 +231,7 @@ Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts&
   }
   changed_ = true;  // a repeated acknowledgement must not succeed before the first is durable
   for (const auto& [begin, end, verdict] : verdicts.ranges)
-    for (std::int64_t from = begin; const auto run = runs_.first(from, end); from = run->end)
+    for (auto run = runs_.first(begin, end); run; run = runs_.first(run->end, end))
       judge(*run, verdict, renewed_until, retry, verdicts.delay);
   return Errc::none;
 }
@@ -239,8 +239,8 @@ Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts&
 std::uint64_t SharePartition::release_if(const std::function<bool(const ShareLock&)>& has_ended,
                                          const ShareRetry& retry) {
   std::uint64_t count = 0;
-  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::running, from);
-       from = run->end) {
+  for (auto run = runs_.first(ShareState::running); run;
+       run = runs_.first(ShareState::running, run->end)) {
     if (!has_ended(*run->lock)) continue;
     count += static_cast<std::uint64_t>(run->size());
     release(*run, retry);
@@ -261,7 +261,8 @@ bool SharePartition::end_delays(Clock::time_point now) {
 DeadLetterClaim SharePartition::claim_dead_letters(const ShareId& id, std::int64_t from,
                                                    Clock::time_point now) {
   DeadLetterClaim claim{.next = {id, from, history_}};
-  for (; auto run = runs_.first(ShareState::dead, from); from = run->end) {
+  for (auto run = runs_.first(ShareState::dead, from); run;
+       run = runs_.first(ShareState::dead, run->end)) {
     if (run->held_until > now) continue;
     const std::int64_t room =
         std::int64_t{ClaimDeadLetters::letters_max} - std::ssize(claim.letters);
@@ -302,7 +303,7 @@ bool SharePartition::discard_dead_letters() {
 void SharePartition::rewind(std::int64_t end) {
   ++history_;
   // Claims from the old history cannot be settled, so nobody should wait for them to expire.
-  for (std::int64_t from = 0; const auto run = runs_.first(ShareState::dead, from); from = run->end)
+  for (auto run = runs_.first(ShareState::dead); run; run = runs_.first(ShareState::dead, run->end))
     if (run->held_until != Clock::time_point())
       runs_.put({run->begin, run->end, run->deliveries, run->phase});
   if (end_ <= end) return;
