@@ -45,14 +45,22 @@ std::string config_details(const std::vector<stream::ConfigChange>& changes, std
   return details;
 }
 
-std::string queue_creation_details(const stream::QueueChange& change) {
+std::string name_list(const char* key, const std::vector<std::string>& names) {
+  std::string list;
+  for (const std::string& name : names) list.append(list.empty() ? key : ",").append(name);
+  return list;
+}
+
+std::string queue_details(const stream::QueueChange& change) {
   using Kind = stream::ResetTarget::Kind;
-  std::string details = "topics=";
-  for (const std::string& topic : change.topics)
-    details.append(details.ends_with('=') ? "" : ",").append(topic);
-  if (change.start.kind == Kind::time)
-    return details + " start=" + std::to_string(change.start.value);
-  return details + (change.start.kind == Kind::latest ? " start=latest" : " start=earliest");
+  std::string details = name_list("topics=", change.topics);
+  if (change.kind == stream::QueueChange::Kind::create) {
+    const char* const end = change.start.kind == Kind::latest ? "latest" : "earliest";
+    add_detail(
+        details,
+        "start=" + (change.start.kind == Kind::time ? std::to_string(change.start.value) : end));
+  }
+  return config_details(change.settings, std::move(details));
 }
 
 }  // namespace
@@ -197,6 +205,19 @@ void Audit::reset_group(const std::string& group, stream::GroupType type,
   service_->send(stream::CommitOffsets{{.group = group}, std::move(offsets)}, std::move(committed));
 }
 
+void Audit::delete_share_offsets(stream::DeleteShareOffsets request,
+                                 Done<stream::ItemErrors> done) const {
+  auto deleted = [self = *this, request, done = std::move(done)](const stream::ItemErrors& result) {
+    std::vector<std::string> topics;
+    for (std::size_t i = 0; i < result.items.size(); ++i)
+      if (result.items[i] == result.error) topics.push_back(request.topics.at(i));
+    if (!topics.empty())
+      self.note("delete_offsets", request.group, name_list("topics=", topics), {result.error});
+    done(result);
+  };
+  service_->send(std::move(request), std::move(deleted));
+}
+
 void Audit::alter_group_config(const stream::AlterConfigRequest& request, Done<Status> done) const {
   if (!request.validate_only)
     done = noting("alter_group", request.topic,
@@ -210,20 +231,20 @@ void Audit::change_queue(stream::QueueChange change, Done<stream::QueueChanged> 
   const char* const action = creates                      ? "create_queue"
                              : change.kind == Kind::alter ? "alter_queue"
                                                           : "delete_queue";
-  done = noting(action, change.name,
-                config_details(change.settings, creates ? queue_creation_details(change) : ""),
-                std::move(done));
+  done = noting(action, change.name, queue_details(change), std::move(done));
   stream::change_queue(*service_, std::move(change), std::bind_front(&Audit::create_topic, *this),
                        std::move(done));
 }
 
 void Audit::resend_dead_letters(stream::ResendStep step, Done<stream::ResendResult> done) const {
-  auto resent = [self = *this, name = step.queue.name, from = step.queue.dead_letter_topic,
+  auto resent = [self = *this, name = step.queue.name,
+                 route = "from=" + step.queue.dead_letter_topic +
+                         name_list(" to=", step.queue.resend_topics()),
                  done = std::move(done)](stream::ResendResult result) {
     const bool has_effect = result.resent + result.skipped > 0;
     if (has_effect || !result.status.ok())
       self.note("resend_dead_letters", name,
-                "from=" + from + " resent=" + std::to_string(result.resent) +
+                route + " resent=" + std::to_string(result.resent) +
                     " skipped=" + std::to_string(result.skipped),
                 has_effect ? Status() : result.status);
     done(std::move(result));

@@ -54,6 +54,8 @@ class VARVE_EXPORT Audit {
   void reset_group(const std::string& group, stream::GroupType type,
                    std::vector<stream::CommittedOffset> offsets,
                    stream::Done<stream::ItemErrors> done) const;
+  void delete_share_offsets(stream::DeleteShareOffsets request,
+                            stream::Done<stream::ItemErrors> done) const;
   void alter_group_config(const stream::AlterConfigRequest& request,
                           stream::Done<stream::Status> done) const;
   // These two need a Service that reaches all nodes.

@@ -35,7 +35,7 @@ inline std::vector<NeededAcl> acls_to_resend(const stream::QueueDescription& que
   std::vector<NeededAcl> all;
   if (queue.dead_letter_topic.empty()) return all;
   all.push_back({Operation::read, ResourceType::topic, queue.dead_letter_topic});
-  for (const std::string& topic : queue.topics())
+  for (const std::string& topic : queue.resend_topics())
     all.push_back({Operation::write, ResourceType::topic, topic});
   return all;
 }
@@ -54,6 +54,7 @@ void hide_denied_parts(const auto& caller, stream::QueueDescription& queue) {
   const auto hides = [&](const std::string& topic) {
     return !caller.allows(Operation::describe, ResourceType::topic, topic);
   };
+  std::erase_if(queue.own_topics, hides);
   std::erase_if(queue.partitions, [&](const auto& one) { return hides(one.id.topic); });
   if (!queue.dead_letter_topic.empty() && hides(queue.dead_letter_topic)) {
     queue.dead_letter_topic.clear();

@@ -1,5 +1,6 @@
 // varve queue create, alter, list, describe, resend and delete.
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -82,7 +83,7 @@ void add_queue_flags(Command& command, QueueRequest& request) {
 }
 
 QueueChange queue_change(QueueChange::Kind kind, const QueueRequest& request) {
-  QueueChange change{kind, request.name};
+  QueueChange change{kind, request.name, {}, request.topics};
   for (const std::string& key : request.resets) change.configs.push_back({normalized(key)});
   for (const auto& [key, value] : request.configs) change.configs.push_back({key, value});
   return change;
@@ -100,7 +101,7 @@ void report_queue_change(const std::string& name, const char* key, bool is_done,
 Result<void> create_queue(QueueClient& client, const QueueRequest& request, Report& report) {
   const std::string what = fmt::format("cannot create queue '{}'", request.name);
   QueueChange change = queue_change(QueueChange::Kind::create, request);
-  change.topics = request.topics.empty() ? std::vector{request.name} : request.topics;
+  if (change.topics.empty()) change.topics.push_back(request.name);
   change.start = request.start;
   const auto response = client.ask(change);
   if (!response) return response.error();
@@ -113,7 +114,7 @@ Result<void> create_queue(QueueClient& client, const QueueRequest& request, Repo
 }
 
 Result<void> alter_queue(QueueClient& client, const QueueRequest& request, Report& report) {
-  if (request.configs.empty() && request.resets.empty())
+  if (request.configs.empty() && request.resets.empty() && request.topics.empty())
     return Error(Errc::invalid_argument, "nothing to change (see 'varve queue alter --help')");
   const auto response = client.ask(queue_change(QueueChange::Kind::alter, request));
   VARVE_CLI_TRY(
@@ -203,7 +204,7 @@ Result<void> describe_queue(QueueClient& client, const QueueRequest& request, Re
 
 // Adds to `total`. It fails once no step has made progress for --timeout.
 Result<void> resend_in_steps(QueueClient& client, const QueueRequest& request,
-                             wire::VarveResendResponse& total) {
+                             wire::VarveResendResponse& total, bool& may_repeat) {
   using Steady = std::chrono::steady_clock;
   const std::string what = fmt::format("cannot resend the dead letters of '{}'", request.name);
   VARVE_CLI_TRY(client.describe(request.name));
@@ -226,6 +227,10 @@ Result<void> resend_in_steps(QueueClient& client, const QueueRequest& request,
       }
       if (outcome ? done->remaining == 0 : !is_passing(done->error)) return outcome;
     }
+    if (!outcome && !std::exchange(may_repeat, true))
+      complain(fmt::format(
+          "warning: {}; trying again, so up to 500 jobs may be sent twice for each failure",
+          outcome.error().context()));
     if (has_moved) {
       progress_at = Steady::now();
     } else if (Steady::now() - progress_at < client.connection().timeout) {
@@ -239,7 +244,8 @@ Result<void> resend_in_steps(QueueClient& client, const QueueRequest& request,
 
 Result<void> resend_dead_letters(QueueClient& client, const QueueRequest& request, Report& report) {
   wire::VarveResendResponse total;
-  Result<void> outcome = resend_in_steps(client, request, total);
+  bool may_repeat = false;
+  Result<void> outcome = resend_in_steps(client, request, total, may_repeat);
   if (!outcome && total.resent + total.skipped == 0) return outcome;
   std::string text = "resent " + counted(static_cast<std::uint64_t>(total.resent), "dead letter");
   if (total.skipped > 0) text += fmt::format(", skipped {}", total.skipped);
@@ -247,7 +253,8 @@ Result<void> resend_dead_letters(QueueClient& client, const QueueRequest& reques
   report.item({{"queue", json_of(request.name)},
                {"resent", total.resent},
                {"skipped", total.skipped},
-               {"remaining", total.remaining}},
+               {"remaining", total.remaining},
+               {"may_repeat", may_repeat}},
               text);
   return outcome;
 }
@@ -290,6 +297,10 @@ void add_queue_commands(Command& varve) {
   on_queue(describe, request, describe_queue);
 
   Command& alter = add("alter", "Change the settings of a queue");
+  alter
+      .option("--topic", "TOPIC", append_to(request.topics),
+              "Also take jobs from this topic; repeatable")
+      .repeatable();
   add_queue_flags(alter, request);
   alter
       .option("--reset", "KEY", append_to(request.resets),

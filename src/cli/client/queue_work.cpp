@@ -93,6 +93,10 @@ class QueueWorker {
     const auto queue = client_.describe(request_.name);
     if (!queue) return queue.error();
     if (queue->lag == 0) return true;
+    if (queue->uncopied < 0 && !std::exchange(has_warned_, true))
+      complain(
+          "warning: the broker cannot tell why jobs are unfinished; if this lasts, see 'varve "
+          "health'");
     const std::int64_t stuck = queue->lag == queue->uncopied ? queue->uncopied : -1;
     if (std::exchange(uncopied_, stuck) != stuck || stuck < 0) progress_at_ = Steady::now();
     if (Steady::now() - progress_at_ <= client_.connection().timeout) return false;
@@ -142,6 +146,7 @@ class QueueWorker {
   QueueClient client_;
   wire::VarveWorkRequest member_;
   bool is_failing_ = false;
+  bool has_warned_ = false;
   std::int64_t uncopied_ = -1;
   Steady::time_point progress_at_;
 };

@@ -94,7 +94,7 @@ export function queuePage(signal, name) {
   const status = poll(signal, async () => {
     queue = await request(queuePath(name), { signal });
     remove.disabled = settings.element.hidden = false;
-    resend.disabled = !queue.dead_letter_topic || queue.dead === queue.uncopied;
+    resend.disabled = !queue.dead_letter_topic || (queue.dead !== null && queue.dead === queue.uncopied);
     settings.update(queue.config);
     show(content, stack(stats({
       Workers: h('a', { href: `#/groups/${encodeURIComponent(name)}` }, count(queue.workers)),

@@ -187,9 +187,12 @@ void alter_queue(Exchange& exchange) {
   exchange.authorize(Operation::alter_configs, ResourceType::group, exchange.variable("queue"));
   const InputJson body = parse_input(without_bom(exchange.request.body));
   const Fields fields(body);
-  fields.allow_only({"config"});
-  apply_queue_change(exchange, {stream::QueueChange::Kind::alter, exchange.variable("queue"),
-                                fields.config_changes()});
+  fields.allow_only({"config", "topics"});
+  stream::QueueChange change{stream::QueueChange::Kind::alter, exchange.variable("queue")};
+  if (fields.find("topics") != nullptr) change.topics = queue_topics(fields, change.name);
+  if (change.topics.empty() || fields.find("config") != nullptr)
+    change.settings = fields.config_changes();
+  apply_queue_change(exchange, std::move(change));
 }
 
 void resend_dead_letters(Exchange& exchange) {

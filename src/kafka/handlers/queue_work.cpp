@@ -78,6 +78,25 @@ void settle_job(Call& call, const WorkSession& session, const wire::VarveWorkReq
                        }));
 }
 
+// Joining would create a queue that has been deleted, and so run all its jobs again.
+void report_to_queue(Call& call, const stream::ShareHeartbeat& heartbeat,
+                     const stream::Done<stream::ShareHeartbeatResult>& next) {
+  stream::Service* const service = call.context().routed;
+  const auto described = [&call, service, heartbeat, next](stream::ShareGroupDescription group) {
+    if (!group.status.ok()) return next({std::move(group.status)});
+    stream::ShareHeartbeat join = heartbeat;
+    join.epoch = stream::ShareHeartbeat::join;
+    service->send(std::move(join), call.then<stream::ShareHeartbeatResult>(next));
+  };
+  const auto reported = [&call, service, name = heartbeat.group, described,
+                         next](stream::ShareHeartbeatResult result) {
+    if (result.status.code != Code::unknown_member_id) return next(std::move(result));
+    service->send(stream::DescribeShareGroup{name},
+                  call.then<stream::ShareGroupDescription>(described));
+  };
+  service->send(heartbeat, call.then<stream::ShareHeartbeatResult>(reported));
+}
+
 // A lock outlasts its connection, so a worker that connects again can still finish its job.
 WorkSession work_session(Call& call, const wire::VarveWorkRequest& request) {
   auto& [worker, session] = call.session().work;
@@ -118,15 +137,12 @@ void handle(Call& call, wire::VarveWorkRequest& request, wire::VarveWorkResponse
     take_job(call, session, result.assignment.value_or(stream::ShareAssignment()),
              stream::Millis(std::clamp(request.wait_ms, 0, wait_ms_max)), response);
   };
-  // Joining again is harmless, and works whether or not the coordinator knows the member.
-  call.context().routed->send(
-      stream::ShareHeartbeat{request.name, request.member,
-                             request.step == WorkStep::leave ? stream::ShareHeartbeat::leave
-                                                             : stream::ShareHeartbeat::join,
-                             request.topics, settings.session_timeout,
-                             call.header().client_id.value_or(""),
-                             "/" + call.session().principal.host},
-      call.then<stream::ShareHeartbeatResult>(joined));
+  // The coordinator accepts the first epoch from any member that it knows.
+  const std::int32_t epoch = request.step == WorkStep::leave ? stream::ShareHeartbeat::leave : 1;
+  report_to_queue(call,
+                  {request.name, request.member, epoch, request.topics, settings.session_timeout,
+                   call.header().client_id.value_or(""), "/" + call.session().principal.host},
+                  joined);
 }
 
 }  // namespace varve::inline v0::kafka

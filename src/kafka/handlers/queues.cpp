@@ -60,7 +60,6 @@ stream::QueueChange to_queue_change(wire::VarveChangeQueueRequest& request) {
     change.settings.push_back({std::move(name),
                                value ? stream::ConfigOp::set : stream::ConfigOp::remove,
                                value.value_or("")});
-  if (change.kind == stream::QueueChange::Kind::alter) return change;
   change.topics = std::move(request.topics);
   if (request.start >= 0) change.start = {Start::time, request.start};
   if (request.start == wire::VarveChangeQueueRequest::latest) change.start = {Start::latest};

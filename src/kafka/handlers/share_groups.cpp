@@ -186,7 +186,9 @@ void handle(Call& call, wire::DeleteShareGroupOffsetsRequest& request,
     deletion.topics.push_back(topic.name);
     errors.push_back(&response.topics.back().error);
   }
-  call.send(std::move(deletion), set_share_errors(response, std::move(errors)));
+  audit_of(call).delete_share_offsets(
+      std::move(deletion),
+      call.then<stream::ItemErrors>(set_share_errors(response, std::move(errors))));
 }
 
 }  // namespace varve::inline v0::kafka

@@ -1,6 +1,7 @@
 #include "stream/client/queue_changes.hpp"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
 #include "stream/client/queue_status.hpp"
+#include "stream/client/queue_topics.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/topic/topic_rules.hpp"
@@ -88,12 +90,15 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     const auto has_started = [](const ShareProgress& one) { return one.start >= 0; };
     result_.existed =
         creates() && (!group.members.empty() || std::ranges::any_of(group.progress, has_started));
-    if (result_.existed)
-      return finish(
-          {Errc::invalid_request, fmt::format("the queue '{}' exists already", change_.name)});
-    std::set<std::string> topics(change_.topics.begin(), change_.topics.end());
+    if (result_.existed) return finish(already_exists());
+    std::set<std::string> topics = stored_queue_topics(service_.catalog(), change_.name);
+    topics.insert(change_.topics.begin(), change_.topics.end());
     for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
-    if (topics.contains(change_.dead_letter_topic()))
+    const std::string letters = group_settings(service_.catalog(), change_.name).dead_letter_topic;
+    const bool keeps_letters =
+        std::ranges::count(change_.settings, dead_letter_setting, &ConfigChange::name) == 0;
+    if (keeps_letters ? std::ranges::count(change_.topics, letters) != 0
+                      : topics.contains(change_.dead_letter_topic()))
       return finish({Errc::invalid_config,
                      "the queue reads its dead-letter topic; give it a topic of its own"});
     // Nothing is created for a change that is invalid. The dead-letter topic may not exist yet.
@@ -106,11 +111,15 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
   }
 
   AlterConfigRequest settings() const {
-    AlterConfigRequest request{change_.name, {}, change_.kind != QueueChange::Kind::alter};
+    AlterConfigRequest request{change_.name, {}, change_.kind == QueueChange::Kind::remove};
     if (creates()) {
       const bool at_end = change_.start.kind == ResetTarget::Kind::latest;
-      request.changes = {{"share.auto.offset.reset", ConfigOp::set, at_end ? "latest" : "earliest"},
-                         {"share.isolation.level", ConfigOp::set, "read_committed"}};
+      request.changes = {
+          {"share.auto.offset.reset", ConfigOp::set, at_end ? "latest" : "earliest"}};
+      const GroupSettings defaults{.isolation = Isolation::read_committed};
+      if (group_settings(service_.catalog(), change_.name, defaults).isolation ==
+          defaults.isolation)
+        request.changes.push_back({"share.isolation.level", ConfigOp::set, "read_committed"});
     }
     if (change_.kind != QueueChange::Kind::remove)
       request.changes.insert(request.changes.end(), change_.settings.begin(),
@@ -133,6 +142,16 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
       if (!status.ok() && status.code != Errc::topic_already_exists) failure = status;
     }
     if (!failure.ok()) return finish(std::move(failure));
+    store_queue_topics(service_.catalog(), change_.name,
+                       {change_.topics.begin(), change_.topics.end()}, true,
+                       next(&QueueChanger::on_topics_stored));
+  }
+
+  void on_topics_stored(const Status& status) {
+    if (!status.ok()) return finish(status);
+    if (change_.kind == QueueChange::Kind::remove &&
+        !has_share_settings(service_.catalog(), change_.name))
+      return finish({});
     alter_group_config(service_.catalog(), settings(), next(&QueueChanger::on_configured));
   }
 
@@ -149,33 +168,78 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
                       next(&QueueChanger::on_planned));
   }
 
+  // The start is set as by a member's first fetch, which has no effect once a partition has begun.
+  // So of two concurrent creations, the later one does not move a queue that is in use.
   void on_planned(const std::vector<PartitionReset>& plan) {
-    AlterShareOffsets request{change_.name};
     for (const PartitionReset& one : plan) {
       if (!one.status.ok()) return finish(one.status);
-      request.starts.push_back({one.partition, one.offset});
+      const TopicPtr topic = service_.catalog().topic(one.partition.topic);
+      if (!topic) return finish(unknown_topic(one.partition.topic));
+      starts_[{topic->id, one.partition.partition}] = one.offset;
     }
+    member_ = {.group = change_.name,
+               .member = fmt::format("{:016x}", service_.options().environment->random()),
+               .topics = change_.topics,
+               .session_timeout = Millis(10'000),
+               .client_id = "create",
+               .client_host = "in-process"};
+    join({});
+  }
+
+  void join(const Status& status) {
+    if (!status.ok()) return leave(status);
+    service_.send(member_, next(&QueueChanger::on_joined));
+  }
+
+  void on_joined(const ShareHeartbeatResult& joined) {
+    if (!joined.status.ok()) return leave(joined.status);
+    LocateShares request{session(), {}, 1};
+    for (const auto& [id, offset] : starts_) request.known.push_back({id});
+    service_.send(std::move(request), next(&QueueChanger::on_located));
+  }
+
+  void on_located(const LocateShares::Reply& located) {
+    constexpr int joins_max = 50;
+    if (located.error != Errc::none) return leave({located.error});
+    AcquireShares request{session()};
+    for (SharePosition one : located.items) {
+      if (one.offset == SharePosition::unknown) {
+        if (++joins_ < joins_max)
+          return await_group_settings(service_.catalog(), next(&QueueChanger::join));
+        return leave({Errc::leader_not_available,
+                      "the coordinator does not know the topics yet; try again"});
+      }
+      if (one.offset != SharePosition::unstarted) continue;
+      one.offset = starts_[one.id];
+      request.offers.push_back({one, one.offset});
+    }
+    result_.existed = request.offers.empty();
+    if (result_.existed) return leave(already_exists());
     service_.send(std::move(request), next(&QueueChanger::on_started));
   }
 
-  void on_started(const ItemErrors& result) {
-    const auto failed = std::ranges::find_if(result.items, [](Errc e) { return e != Errc::none; });
-    finish({failed == result.items.end() ? result.error : *failed});
+  void on_started(const AcquireShares::Reply& started) { leave({started.error}); }
+
+  void leave(Status status) {
+    member_.epoch = ShareHeartbeat::leave;
+    service_.send(member_, [self = shared_from_this(), status = std::move(status)](
+                               const ShareHeartbeatResult&) { self->finish(status); });
   }
 
-  // The settings go last, because they let a repeated deletion find what is left.
+  ShareSessionRef session() const {
+    return {member_.group, member_.member, service_.options().environment->random()};
+  }
+  Status already_exists() const {
+    return {Errc::invalid_request, fmt::format("the queue '{}' exists already", change_.name)};
+  }
+
+  // The settings go last, because they let a repeated deletion find what is left. The resend group
+  // stays, so that a later queue of this name does not resend the same letters.
   void on_deleted(Errc error) {
     if (error != Errc::none && error != Errc::group_id_not_found) return finish({error});
-    service_.send(DeleteGroup{resend_group_of(change_.name)}, next(&QueueChanger::on_forgotten));
-  }
-
-  void on_forgotten(Errc error) {
-    if (error == Errc::non_empty_group)
-      return finish({Errc::invalid_request, "dead letters are being resent; retry afterwards"});
-    if (error != Errc::none && error != Errc::group_id_not_found && error != Errc::invalid_group_id)
-      return finish({error});
-    if (!has_share_settings(service_.catalog(), change_.name)) return finish({});
-    alter_group_config(service_.catalog(), settings(), next(&QueueChanger::on_configured));
+    Catalog& catalog = service_.catalog();
+    store_queue_topics(catalog, change_.name, stored_queue_topics(catalog, change_.name), false,
+                       next(&QueueChanger::on_topics_stored));
   }
 
   Service& service_;
@@ -183,6 +247,9 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
   const TopicCreator create_topic_;
   const Done<QueueChanged> done_;
   QueueChanged result_;
+  std::map<ShareId, std::int64_t> starts_;
+  ShareHeartbeat member_;
+  int joins_ = 0;
 };
 
 }  // namespace

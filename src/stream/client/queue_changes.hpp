@@ -17,8 +17,8 @@ struct VARVE_EXPORT QueueChange {
   Kind kind = Kind::create;
   std::string name{};
   std::vector<ConfigChange> settings{};
-  std::vector<std::string> topics{};      // only to create
-  ResetTarget start{};                    // likewise
+  std::vector<std::string> topics{};      // to add
+  ResetTarget start{};                    // only to create
   std::vector<std::string> new_topics{};  // the only topics that it may create
 
   std::string dead_letter_topic() const;  // empty unless it sets one
@@ -34,7 +34,7 @@ struct QueueChanged {
 
 using TopicCreator = std::function<void(CreateTopicRequest, Done<TopicResult>)>;
 
-// A new queue has only the given settings, except that it reads committed records by default.
+// A new queue keeps the settings that its name has, and reads committed records by default.
 // `done` is called as by Service, which must live until then.
 VARVE_EXPORT void change_queue(Service& service, QueueChange change, TopicCreator create_topic,
                                Done<QueueChanged> done);

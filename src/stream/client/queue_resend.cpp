@@ -11,6 +11,7 @@
 #include "stream/base/executor.hpp"
 #include "stream/client/acquired_records.hpp"
 #include "stream/share/dead_letter_headers.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -41,7 +42,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
   DeadLetterResender(Service& service, ResendStep step, Done<ResendResult> done)
       : service_(service),
         step_(std::move(step)),
-        targets_(step_.queue.topics()),
+        targets_(step_.queue.resend_topics()),
         member_{.group = resend_group_of(step_.queue.name),
                 .member = fmt::format("{:016x}", service.options().environment->random()),
                 .topics = std::vector{step_.queue.dead_letter_topic},
@@ -157,7 +158,8 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
                                  ? service_.catalog().topic(job.topic)
                                  : nullptr;
       if (!topic) {
-        refuse(offset, {Errc::invalid_request, "the queue does not read the topic of its job"});
+        refuse(offset,
+               {Errc::invalid_request, "its job is not from a topic that the queue was given"});
         continue;
       }
       const Record copy{record.key, record.value, job.headers};
@@ -181,14 +183,30 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
     ++result_.skipped;
     judge(offset, ShareVerdict::accept);
   }
+  void log_refused(std::int64_t offset) const {
+    const auto& logger = service_.options().logger;
+    if (!logger || logger->level() > LogLevel::warn) return;
+    const LogField fields[] = {{"group", member_.group},
+                               {"topic", step_.queue.dead_letter_topic},
+                               {"partition", std::int64_t{from_.partition}},
+                               {"offset", offset},
+                               {"end_offset", offset + 1}};
+    detail::guarded([&] { logger->log({LogLevel::warn, "share_records_discarded", fields}); });
+  }
   void refuse(std::int64_t offset, const Status& why) {
-    const bool is_final = !is_retriable(why.code) && why.code != Errc::broker_not_available;
-    if (is_final && step_.skips_refused) return skip(offset);
+    constexpr Errc refusals[] = {Errc::message_too_large, Errc::invalid_record,
+                                 Errc::invalid_timestamp, Errc::invalid_request};
+    const bool is_final = std::ranges::count(refusals, why.code) != 0;
+    if (is_final && step_.skips_refused) {
+      log_refused(offset);
+      return skip(offset);
+    }
     judge(offset, ShareVerdict::undo);
     note({why.code,
-          fmt::format("the dead letter at offset {} of partition {} was not resent: {}; {}", offset,
+          fmt::format("the dead letter at offset {} of partition {} is kept: {}; {}", offset,
                       from_.partition, why.message.empty() ? why.error().message() : why.message,
-                      is_final ? "fix that, or skip refused letters" : "try again")});
+                      is_final ? "fix that, or skip refused letters"
+                               : "try again, which may repeat its job")});
   }
 
   void on_appended(const std::vector<ProduceResult>& results) {

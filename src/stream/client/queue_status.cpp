@@ -9,13 +9,14 @@
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
 #include "stream/client/group_lag.hpp"
+#include "stream/client/queue_topics.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-// A partition that the group does not have yet is read from its first record.
+// A partition that was added to one of the group's topics is read from its first record.
 QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
                                        const PartitionDescription& log, bool starts_at_end) {
   if (!log.status.ok()) return {log.id, log.status};
@@ -23,7 +24,11 @@ QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
   ShareProgress progress = found != known.end() && found->partition == log.id
                                ? *found
                                : ShareProgress{log.id, 0, 0, 0, ShareJobs()};
-  if (progress.start < 0) progress.start = progress.end = starts_at_end ? log.high_watermark : 0;
+  const bool has_topic = std::ranges::binary_search(
+      known, log.id.topic, {},
+      [](const ShareProgress& one) -> const std::string& { return one.partition.topic; });
+  if (progress.start < 0 || !has_topic)
+    progress.start = progress.end = starts_at_end ? log.high_watermark : 0;
   return {log.id,
           {},
           std::max(progress.start, log.log_start_offset),
@@ -73,7 +78,8 @@ void describe_one_queue(Service& service, const std::string& name, Done<QueueDes
                            .workers = static_cast<std::int32_t>(group.members.size()),
                            .dead_letter_topic = settings.dead_letter_topic,
                            .settings = describe_share_config(service.catalog(), name)};
-    std::set<std::string> topics;
+    std::set<std::string> topics = stored_queue_topics(service.catalog(), name);
+    queue.own_topics.assign(topics.begin(), topics.end());
     for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
     measure_queue_topics(
         service, topics, std::move(group.progress), settings.start == ListOffset::latest,
@@ -101,10 +107,9 @@ void add_queue_names(Service& service, const ListGroupPage& page, Listing<std::s
 }  // namespace
 
 std::vector<std::string> QueueDescription::topics() const {
-  std::vector<std::string> names;
-  for (const QueuePartition& one : partitions)
-    if (names.empty() || names.back() != one.id.topic) names.push_back(one.id.topic);
-  return names;
+  std::set<std::string> names(own_topics.begin(), own_topics.end());
+  for (const QueuePartition& one : partitions) names.insert(one.id.topic);
+  return {names.begin(), names.end()};
 }
 
 QueueCounts QueueDescription::counts() const {

@@ -45,8 +45,13 @@ struct VARVE_EXPORT QueueDescription {
   std::string dead_letter_topic{};           // empty: none
   std::int64_t dead_letters = 0;             // in that topic, and not resent; -1: unknown
   std::vector<ConfigEntry> settings{};
+  std::vector<std::string> own_topics{};  // see queue_topics.hpp
 
-  std::vector<std::string> topics() const;
+  std::vector<std::string> topics() const;  // its own, and those that it has progress in
+  // Where its dead letters may be sent. A worker must not be able to add to them by joining.
+  std::vector<std::string> resend_topics() const {
+    return own_topics.empty() ? topics() : own_topics;
+  }
   QueueCounts counts() const;
 };
 

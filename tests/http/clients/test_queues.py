@@ -118,6 +118,19 @@ class Queues(QueueTest):
             ("alter_queue", f"-{BACKOFF} share.record.lock.duration.ms=60000"),
             ("alter_queue", f"{LETTERS}={self.dead}")])
 
+    def test_a_queue_keeps_its_topics_and_settings(self):
+        with ThreadPoolExecutor(3) as pool:
+            list(pool.map(self.varve, ["queue create NAME --backoff 1s --if-not-exists"] * 3))
+        self.varve("queue alter NAME --topic NAME-more")
+        self.varve("topic delete NAME")
+        self.produce(self.name, ["a"])
+        self.produce(self.name + "-more", ["b"])
+        wait_until(lambda: self.jobs() == [2, 0, 0, 0], "the new topics")
+        self.assertEqual(sorted(self.varve("queue work NAME", "cat")), ["a", "b"])
+        self.call("DELETE", "/v1/groups/" + self.name, status=204)
+        self.varve("queue create NAME")
+        self.assertIn(BACKOFF, self.varve("queue describe NAME"))
+
     def test_a_mistake_creates_nothing(self):
         for body in ({"config": {BACKOFF: -1}}, {"config": {"no": 1}}, {"topics": ["a b"]},
                      {"config": {LETTERS: self.name}}, {"topics": []}, {"start": "soon"},
@@ -162,7 +175,11 @@ class Queues(QueueTest):
         records = self.page(self.name, partition=1)["records"]
         self.assertEqual([{key: one[key] for key in job} for one in records], [job] * 4)
         self.assertEqual(self.audited()[-1],
-                         ("resend_dead_letters", f"from={self.dead} resent=1 skipped=0"))
+                         ("resend_dead_letters",
+                          f"from={self.dead} to={self.name} resent=1 skipped=0"))
+        self.varve("queue delete NAME")
+        self.varve("queue create NAME --dead-letters NAME-dead --from end")
+        self.assertEqual(self.jobs(), [0, 0, 0, 1])
 
     def test_concurrent_resends_share_many_letters(self):
         self.varve("queue create NAME --dead-letters NAME-dead")
@@ -182,7 +199,7 @@ class Queues(QueueTest):
             self.call("POST", self.queue + "/resend", status=400)
         self.assertEqual(self.jobs(), [1, 0, 0, 2])
         self.varve("topic alter NAME --reset max.message.bytes")
-        self.assertIn("does not read the topic", self.varve("queue resend NAME", status=3))
+        self.assertIn("not from a topic that the queue", self.varve("queue resend NAME", status=3))
         self.assertEqual(self.varve("queue resend NAME --skip-refused"),
                          "resent 0 dead letters, skipped 1\n")
         self.assertEqual((self.jobs(), self.values(self.name + "-other")), ([2, 0, 0, 0], []))
@@ -221,8 +238,7 @@ class Queues(QueueTest):
                          [[], None, None])
         grant_in_turn("queue delete NAME", ("DELETE", self.queue, None), "delete --group NAME")
         self.varve("queue delete NAME", user="alice")
-        groups = [one["name"] for one in self.call("GET", "/v1/groups")["groups"]]
-        self.assertEqual([one for one in groups if one.endswith(self.name)], [])
+        self.call("GET", self.queue, status=404)
 
 
 class Faults(QueueTest):
@@ -240,6 +256,19 @@ class Faults(QueueTest):
         self.server.start()
         self.assertEqual(self.varve("queue resend NAME"), "resent 1 dead letter\n")
         self.assertEqual(worker.stdout.readline(), "b\n")
+
+    def test_a_worker_does_not_bring_back_a_deleted_queue(self):
+        self.varve("queue create NAME")
+        self.produce(self.name, ["a\n"])
+        worker = self.start("queue work NAME --follow", "cat")
+        self.assertEqual(worker.stdout.readline(), "a\n")
+        worker.send_signal(signal.SIGSTOP)
+        self.server.kill()
+        self.server.start()
+        self.varve("queue delete NAME")
+        worker.send_signal(signal.SIGCONT)
+        self.assertEqual((worker.wait(TIMEOUT), worker.stdout.read()), (3, ""))
+        self.call("GET", self.queue, status=404)
 
     def test_a_resend_continues_after_kills(self):
         self.varve("queue create NAME --dead-letters NAME-dead")
