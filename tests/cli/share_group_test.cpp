@@ -5,6 +5,7 @@
 
 #include "command.hpp"
 #include "support/catch.hpp"
+#include "support/comes_true.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/kafka/server.hpp"
 #include "varve/stream/broker.hpp"
@@ -78,7 +79,9 @@ TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", 
     CHECK_THAT(ask(command).err,
                Catch::Contains("holds back 1 offset in partition 0 of topic 't'"));
   open.commit().value();
-  for (const Arguments& command : commands) CHECK(ask(command).err.empty());
+  // The marker follows the reply to the commit.
+  for (const Arguments& command : commands)
+    CHECK(comes_true([&] { return ask(command).err.empty(); }));
 }
 
 }  // namespace varve::test
