@@ -30,7 +30,9 @@ TEST_CASE("kafka offsets topic: it can be read by name, but is neither listed no
 
   CHECK(fetched.topics[0].partitions[0].high_watermark < std::int64_t{1} << 53);
   const wire::OffsetCommitRequest own{.group = "monitor", .topics = {{name, {{0, 7}, {1, 7}}}}};
-  CHECK(errors_of(client.call(own)) == std::vector{3});
+  const auto committed = client.call(own);
+  CHECK(committed.topics.at(0).partitions.at(0).error == Code::none);
+  CHECK(errors_of(committed) == std::vector{3});
 
   client.call(produce_of(batch_of("v")));
   fetch.topics.push_back(fetch_of(0).topics[0]);
