@@ -74,7 +74,7 @@ Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
     cursors_.clear();
     lookup_ = {};
     fetched_.clear();
-    VARVE_TRY_ASSIGN(const bool joined, membership_->join(deadline));
+    VARVE_TRY_ASSIGN(const bool joined, membership_->join(deadline, waits_));
     if (!joined) return false;
   }
   for (const TopicPartition& partition : membership_->assignment()) {

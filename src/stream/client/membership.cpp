@@ -12,6 +12,7 @@ namespace {
 // How long a consumer waits for a coordinator on another node.
 constexpr Millis heartbeat_wait{100};
 constexpr Millis leave_wait{2000};
+constexpr Millis store_wait{2000};
 
 }  // namespace
 
@@ -81,7 +82,7 @@ bool Membership::is_current(bool waits) {
   return current_;
 }
 
-Result<bool> Membership::join(Clock::time_point deadline) {
+Result<bool> Membership::join(Clock::time_point deadline, bool waits) {
   for (;;) {
     if (!joining_.valid() && !syncing_.valid()) send_join();
     if (joining_.valid()) {
@@ -92,6 +93,8 @@ Result<bool> Membership::join(Clock::time_point deadline) {
       if (joined.error != Errc::none) continue;
       member_.generation = joined.generation;
       send_sync(joined);
+      // The leader waits only for a write. Returning now would leave Start::latest undecided.
+      if (waits && !joined.members.empty()) (void)syncing_.wait_for(store_wait);
     }
     if (syncing_.wait_until(deadline) != std::future_status::ready) return false;
     const SyncResult synced = syncing_.get();

@@ -27,8 +27,9 @@ class Membership {
   // sees the reply.
   bool is_current(bool waits);
 
-  // True when there is a new assignment, false if `deadline` comes first.
-  Result<bool> join(Clock::time_point deadline);
+  // True when there is a new assignment, false if `deadline` comes first. If it `waits`, the
+  // group's leader also waits up to two seconds until the assignment is stored.
+  Result<bool> join(Clock::time_point deadline, bool waits);
 
   const MemberRef& member() const { return member_; }
   const std::vector<TopicPartition>& assignment() const { return assignment_; }
