@@ -77,7 +77,8 @@ class Kubelet:
             name = pod.metadata.name
             if name in self.running and (name in self.lost
                                          or self.running[name].process.poll() is not None):
-                self.running.pop(name).kill()
+                self.running[name].kill()
+                del self.running[name]
             if pod.metadata.deletion_timestamp:
                 self._terminate(pod)
                 continue

@@ -146,6 +146,7 @@ class Kubernetes(unittest.TestCase):
         self.stopped.clear()
         self.kubelet.lost.add(first)
         self.addCleanup(self.kubelet.lost.clear)
+        wait_for(lambda: first not in self.kubelet.running, "the first pod to end")
         wait_for(lambda: self.nodes()[first]["health"] == "down", "the first pod to be down")
         helm("upgrade", RELEASE, CHART, "--reuse-values", "--set", "config.log.level=info")
         # The StatefulSet does this itself before Kubernetes 1.37.
