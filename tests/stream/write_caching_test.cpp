@@ -140,7 +140,9 @@ TEST_CASE("write caching: turning it off syncs the cached records") {
 }
 
 TEST_CASE("write caching: each limit starts a sync, and its failure counts as a loss") {
-  CachedTopic topic(TopicConfig{{GENERATE(as<std::string>(), "flush.ms", "flush.bytes"), "1"}});
+  // One batch fits into 150 bytes, and takes more than half of them.
+  CachedTopic topic(GENERATE(true, false) ? TopicConfig{{"flush.ms", "1"}}
+                                          : TopicConfig{{"flush.bytes", "150"}});
   REQUIRE(comes_true([&] { return topic.syncs() > topic.syncs_before; }));
   topic.rig.volume->folder("t-0")->inject({.ops = {StorageOp::sync}});
   (void)topic.rig.produce(batch_of({"c"}));

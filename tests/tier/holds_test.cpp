@@ -33,7 +33,7 @@ TEST_CASE("holds: archived segments yield to a full disk, and pending ones do no
   site.start();
   REQUIRE(site.end() == 120);
   REQUIRE(comes_true([&] { return site.held(1, HoldKind::archived) == 0; }));
-  CHECK(site.local_start(1) > 30);
+  CHECK(comes_true([&] { return site.local_start(1) > 30; }));  // the files go last
   CHECK(site.local_start(1) <= 60);
   CHECK(site.held(1, HoldKind::pending_upload) > 50'000);
   CHECK(site.read() == values);
