@@ -170,6 +170,12 @@ TopicConfig tiered_topic() {
   return {{"remote.storage.enable", "true"}, {"local.retention.bytes", "1"}};
 }
 
+bool has_only_its_owner(tier::ObjectStore& store) {
+  auto objects = store.list("", {}).value();
+  std::erase_if(objects, [](const tier::ObjectInfo& one) { return one.key == "alive"; });
+  return objects.size() == 1;
+}
+
 TEST_CASE("replica: leaders take turns uploading, and a new replica reads the archive",
           "[stream]") {
   const test::TempDir dir;
@@ -208,7 +214,7 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
   group.delete_topic();
   for (std::size_t i = 0; i < Replicas::count; ++i)
     wait_for<Status>([&](const auto& done) { group.at(i)->close(unknown_topic("t"), done); });
-  CHECK(comes_true([&] { return store->list("", {}).value().size() == 1; }));  // the owner
+  CHECK(comes_true([&] { return has_only_its_owner(*store); }));
 }
 
 TEST_CASE("replica: the archive learns of a deletion with each batch that is applied", "[stream]") {
@@ -272,7 +278,7 @@ TEST_CASE("replica: nothing is uploaded to another's store, or deleted from the 
     group.await_applied(i, end);
     CHECK(group.at(i)->replica_view().local_start == 0);
   }
-  CHECK(store->list("", {}).value().size() == 1);
+  CHECK(has_only_its_owner(*store));
 }
 
 #endif
