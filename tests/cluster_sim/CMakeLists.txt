@@ -31,6 +31,8 @@ varve_cluster_sim_test("brokers keep them through a backup" --seed 3736)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 3492)
 set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
                   "cluster sim: queues keep delays and dead letters" APPEND PROPERTY LABELS full)
+varve_cluster_sim_test("a remount counts as a lost cache" --seed 70
+                       --reach step.remount_all,event.write_cache_lost)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a stalled backup yields to producers" --scenario backup-yields)
