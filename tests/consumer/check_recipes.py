@@ -27,11 +27,14 @@ class Recipes(unittest.TestCase):
 
     def test_all_pin_the_same_libraft(self):
         cmake = (ROOT / "cmake/VarveLibraft.cmake").read_text()
-        url, sha256 = re.search(r'set\(url (".+")\)\s+set\(sha256 (\w{64})\)', cmake).groups()
+        urls = re.findall(r'set\(\w*url (".+")\)', cmake)
+        sha256 = re.search(r"set\(sha256 (\w{64})\)", cmake)[1]
         conan = (ROOT / "packaging/conan/recipes/varve-libraft/all/conandata.yml").read_text()
-        self.assertIn(url, conan)
         self.assertIn(sha256, conan)
-        self.assertIn(url, (PORT.parent / "varve-libraft/portfile.cmake").read_text())
+        self.assertEqual(len(urls), 2)
+        for url in urls:
+            self.assertIn(url, conan)
+            self.assertIn(url, (PORT.parent / "varve-libraft/portfile.cmake").read_text())
 
     def test_every_required_library_has_a_debian_package(self):
         table = (ROOT / "cmake/dependencies/CMakeLists.txt").read_text()

@@ -201,7 +201,7 @@ class Suite:
               for verb in ("set", "delete") for bits in (256, 512)),
             *(f"kafka {verb}_acl allow all on literal topic from * to User:log"
               for verb in ("create", "delete")),
-            "kafka add_partitions partitions=2", "kafka alter_topic -* retention.ms=60000",
+            "kafka add_partitions partitions=2", "kafka alter_topic retention.ms=60000",
             "http create_topic", "http delete_topic", "http create_topic automatic"])
 
     def test_grpc_changes_are_logged(self):

@@ -144,7 +144,7 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBack
     return advised(without_advice(opened.error()),
                    "; run `varve salvage` on each log that does not open without "
                    "this journal, and then delete the journal");
-  VARVE_TRY(opened);
+  if (!opened) return opened.error();
   VARVE_TRY(impl->start());
   return std::shared_ptr<Journal>(new Journal(std::move(impl)));
 }

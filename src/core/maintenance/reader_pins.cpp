@@ -175,7 +175,7 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
   VARVE_TRY(check_readers_may_pin(storage));
   VARVE_TRY_ASSIGN(const PinList writers, read_pins(storage, core.log));
   if (!find_named_pin(writers, name)) return delete_reader_pin(storage, name);
-  const auto settled = settle_reader_pin(storage, name, core.log);
+  auto settled = settle_reader_pin(storage, name, core.log);
   if (!settled && settled.error() != Errc::corrupt) return settled;  // damage is overwritten
   return store_reader_pin(storage, {removal_of(name)}, core.log);
 }

@@ -57,7 +57,7 @@ class JournalDirectory {
     if (!scanned && !is_known && scanned.error() == Errc::unsupported_format)
       return Error(Errc::invalid_argument,
                    storage_->describe() + " holds a log; give the journal a directory of its own");
-    VARVE_TRY(scanned);
+    if (!scanned) return scanned.error();
     if (!is_known) VARVE_TRY(storage_->open(journal_name, OpenMode::create));
     if (has_ring_files()) {  // of an interrupted conversion
       VARVE_TRY(storage_->sync_names());

@@ -141,9 +141,9 @@ class RingScanner {
   }
 
   Result<std::optional<PlacedRound>> newest_whole() {
-    for (auto round = rounds_.rbegin(); round != rounds_.rend(); ++round) {
-      VARVE_TRY_ASSIGN(const auto body, read_body(*round));
-      if (body) return std::optional(*round);
+    for (std::size_t i = rounds_.size(); i-- > 0;) {
+      VARVE_TRY_ASSIGN(const auto body, read_body(rounds_[i]));
+      if (body) return std::optional(rounds_[i]);
     }
     return std::optional<PlacedRound>();
   }
