@@ -387,9 +387,10 @@ void Stream::end_loan(const Loan* loan, std::optional<std::vector<std::byte>> co
   if (!copy) return close(std::string(loan_damaged));
   message->copy = *std::move(copy);
   Bytes rest = message->copy;
-  for (auto part = message->parts.rbegin(); part != message->parts.rend(); ++part) {
-    *part = rest.last(part->size());
-    rest = rest.first(rest.size() - part->size());
+  for (std::size_t i = message->parts.size(); i-- > 0;) {
+    auto& part = message->parts[i];
+    part = rest.last(part.size());
+    rest = rest.first(rest.size() - part.size());
   }
   message->loan = nullptr;
   count_returned_loan();

@@ -152,7 +152,6 @@ void JobPool::report(std::unique_lock<std::mutex>& lock) {
 }
 
 void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
-  using Kind = Queue::Kind;
   // Votes must not starve the records of the logs that have leaders.
   const bool is_starved =
       has_ordinary_work() && ordinary_running_ < std::min(urgent_running_, ordinary_max_ / 2);
@@ -161,10 +160,12 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   queue.move_to(queue.parked_);
   Queue::Job job = std::move(queue.jobs_.front());
   queue.jobs_.pop_front();
-  queue.urgent_jobs_ -= job.kind == Kind::urgent ? 1 : 0;
+  queue.urgent_jobs_ -= job.kind == Queue::Kind::urgent ? 1 : 0;
   queue.running_ = true;
-  const bool is_sync = job.kind == Kind::sync;
-  History* const history = is_sync ? &syncs_ : job.kind == Kind::append ? &appends_ : nullptr;
+  const bool is_sync = job.kind == Queue::Kind::sync;
+  History* const history = is_sync                           ? &syncs_
+                           : job.kind == Queue::Kind::append ? &appends_
+                                                             : nullptr;
   const std::size_t brief = history != nullptr && 2 * history->count() < history->size() ? 1 : 0;
   const std::uint64_t round = is_sync && ordinary != 0 ? rounds_ : 0;
   const bool follows = round != 0 && round_has_synced_;
@@ -183,7 +184,8 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   job.work = nullptr;
   lock.lock();
   const bool has_stalled = brief != 0 && stalls != stalls_;
-  if (job.kind == Kind::append || follows || has_stalled) (*history <<= 1)[0] = took > brief_job;
+  if (job.kind == Queue::Kind::append || follows || has_stalled)
+    (*history <<= 1)[0] = took > brief_job;
   round_has_synced_ = round_has_synced_ || (round != 0 && round == rounds_);
   unreported_ = unreported_ || is_sync;
   ordinary_running_ -= ordinary;
@@ -192,7 +194,7 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   queue.running_ = false;
   queue.line_up();
   if (queue.closed_) job_ended_.notify_all();
-  if (job.kind == Kind::urgent && took > slow_vote && !stopped_) grow();
+  if (job.kind == Queue::Kind::urgent && took > slow_vote && !stopped_) grow();
 }
 
 // Without another thread the jobs only take longer.
