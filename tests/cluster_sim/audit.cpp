@@ -251,15 +251,11 @@ void audit_finally(World& world) {
                [&] { return disk_problem(world) + leftover_problem(world); });
   // Consumers stop at records that the archive has lost.
   if (world.ledger.has_excuses()) return;
-  const auto undelivered = [&] { return world.ledger.first_undelivered(world.features); };
-  // Failing jobs fill a queue's small budget and so pace it. Its backlog only has to keep shrinking.
-  while (const auto first = undelivered()) {
-    require_soon(makes_progress, [&] {
-      const auto missed = undelivered();
-      const bool waits = world.features.queues ? missed == first : missed.has_value();
-      return waits ? "a group does not get " + world.ledger.describe(*missed) : "";
-    });
-  }
+  if (world.features.queues) raise_queue_budget(world);
+  require_soon(makes_progress, [&] {
+    const auto missed = world.ledger.first_undelivered(world.features);
+    return missed ? "a group does not get " + world.ledger.describe(*missed) : "";
+  });
   if (!world.features.queues) return;
   require_soon("a job is accepted or becomes a dead letter", [&] { return queue_problem(world); });
   require_no_finding(world, patience);

@@ -88,6 +88,21 @@ void notice_full_queue(stream::Broker& broker) {
     if (one.check == "queue-full") count("client.queue_full");
 }
 
+namespace {
+
+void configure_queue(World& world, int waiting_max) {
+  require_success(world, "configuring the share group", [&](stream::Broker& broker) {
+    return broker.configure_group(
+        "workers", {{"errors.deadletterqueue.topic.name", dead_letter_topic},
+                    {"share.delivery.count.limit", std::to_string(job_deliveries_max)},
+                    {"share.partition.max.waiting.records", std::to_string(waiting_max)},
+                    {"share.redelivery.backoff.ms", std::to_string(job_backoff.count())},
+                    {"share.redelivery.backoff.max.ms", std::to_string(2 * job_backoff.count())}});
+  });
+}
+
+}  // namespace
+
 void set_up_queue(World& world) {
   const int replicas = std::min(3, world.features.nodes);
   stream::TopicOptions options = options_of({dead_letter_topic, 1, replicas, replicas / 2 + 1});
@@ -95,15 +110,10 @@ void set_up_queue(World& world) {
   require_success(world, "creating the dead-letter topic", [&](stream::Broker& broker) {
     return broker.create_topic(dead_letter_topic, options);
   });
-  require_success(world, "configuring the share group", [](stream::Broker& broker) {
-    return broker.configure_group(
-        "workers", {{"errors.deadletterqueue.topic.name", dead_letter_topic},
-                    {"share.delivery.count.limit", std::to_string(job_deliveries_max)},
-                    {"share.partition.max.waiting.records", std::to_string(jobs_waiting_max)},
-                    {"share.redelivery.backoff.ms", std::to_string(job_backoff.count())},
-                    {"share.redelivery.backoff.max.ms", std::to_string(2 * job_backoff.count())}});
-  });
+  configure_queue(world, jobs_waiting_max);
 }
+
+void raise_queue_budget(World& world) { configure_queue(world, 100'000); }
 
 std::string queue_problem(World& world) {
   scheduler().sleep(5s);  // each call reads the whole topic

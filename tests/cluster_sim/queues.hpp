@@ -43,6 +43,8 @@ class QueueLedger {
 // Counts the situation, if this node coordinates.
 void notice_full_queue(stream::Broker& broker);
 void set_up_queue(World& world);
+// The remedy for `queue-full`. Failing jobs fill the small budget, and so pace the queue.
+void raise_queue_budget(World& world);
 // Reads the dead-letter topic. Empty once every delivered record is accepted or there.
 std::string queue_problem(World& world);
 
