@@ -1,11 +1,12 @@
 // golden/v1.txt holds version 1 of every stored format of a broker, one item a line: its folder,
-// then its key and value in hexadecimal. v2.txt holds the items that have a version 2. They never
-// change once released.
+// then its key and value in hexadecimal. v2.txt holds the items that have a version 2, and
+// queue_topics_v1.txt the topics of queues. They never change once released.
 #include <fstream>
 #include <sstream>
 
 #include <fmt/format.h>
 
+#include "stream/client/queue_topics.hpp"
 #include "stream/rig.hpp"
 #include "support/paths.hpp"
 #include "varve/log.hpp"
@@ -180,6 +181,32 @@ TEST_CASE("golden: an offset with a retention time, or beyond the end, has versi
   rig.restart();
   CHECK(rig.committed("h").offset == 9);
   CHECK(rig.committed("h").metadata == "note");
+}
+
+TEST_CASE("golden: the topics of a queue have version 1") {
+  using Names = std::set<std::string>;
+  const std::map<std::string, Names> queues{{"mail", {"eu", "t"}}, {"mail/eu", {"t"}}};
+  Rig rig(fix_environment);
+  for (const auto& queue : queues) {
+    const auto store = [&](const auto& done) {
+      store_queue_topics(rig.service().catalog(), queue.first, queue.second, true, done);
+    };
+    REQUIRE(wait_for<Status>(store).ok());
+  }
+  rig.broker.reset();
+  const Log log = Log::open(rig.volume->folder("_metadata"), {.access = Access::read_only}).value();
+  std::string stored;
+  for (const RecordView& record : log.reader({0}))
+    if (text(*record.key).starts_with("value/"))
+      stored += fmt::format("_metadata {} {}\n", to_hex(*record.key), to_hex(*record.value));
+  CHECK(stored == golden_text("queue_topics_v1.txt"));
+
+  rig.volume = std::make_shared<FaultyVolume>();
+  restore_state(*rig.volume, golden_text() + golden_text("queue_topics_v1.txt"));
+  rig.restart();
+  for (const auto& queue : queues)
+    CHECK(stored_queue_topics(rig.service().catalog(), queue.first) == queue.second);
+  CHECK(stored_queue_topics(rig.service().catalog(), "mai").empty());
 }
 
 TEST_CASE("golden: state of a later format version is refused") {
