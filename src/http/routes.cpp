@@ -46,7 +46,7 @@ constexpr Route route_table[] = {
     {"GET", "/v1/transactions", "list_transactions", list_transactions},
     {"POST", "/v1/transactions/{transaction}/abort", "abort_transaction", abort_transaction,
      "start_time_ms"},
-    {"GET", "/v1/findings", "list_findings", list_findings},
+    {"GET", "/v1/findings", "list_findings", list_findings, "max_per_check"},
     {"GET", "/v1/cluster", "get_cluster", get_cluster},
     {"GET", "/v1/cluster/partitions", "list_unsettled_partitions", list_unsettled_partitions,
      "max"},

@@ -3,7 +3,8 @@ import { groupPath, listGroups, request, topicPath } from './api.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
 import { count } from './format.js';
 import { deleteGroup, resetGroup } from './group_changes.js';
-import { heldBackAlerts, heldBackBadge, heldBackColumn } from './transactions.js';
+import { findingsOf } from './outage.js';
+import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
 
 /** @typedef {import('./api.js').GroupDetail} GroupDetail */
 
@@ -73,14 +74,6 @@ export function consumersTab(signal, topic) {
 }
 
 /** @param {GroupDetail} group */
-function uncommittedAlert({ offsets }) {
-  const waiting = offsets.filter((row) => row.offset < 0 && row.lag > 0).length;
-  return !waiting ? '' : h('div', { class: 'alert warn', role: 'status' },
-    `The group has not committed yet in ${count(waiting)} of its partitions, so all records there count as lag. `
-      + 'If this lasts, check the members that hold them.');
-}
-
-/** @param {GroupDetail} group */
 const offsetTable = ({ offsets, type }) => !offsets.length
   ? notice('No offsets', `Lag is shown once a member ${type === 'share' ? 'fetches records' : 'has a partition'}.`)
   : table(offsets, [
@@ -109,9 +102,9 @@ const memberTable = (members) => !members.length
 /** @type {(signal: AbortSignal, name: string) => HTMLElement} */
 export function groupPage(signal, name) {
   const [message, content] = [stack(), stack()];
-  const heldBackAlert = heldBackAlerts();
   /** @type {GroupDetail} */
   let group;
+  const findings = findingsOf(signal, () => group?.offsets.map((row) => row.topic) ?? [], name);
   const reset = button('Reset offsets', () => resetGroup(group, (text) => {
     announce(message, text);
     status.now();
@@ -121,12 +114,13 @@ export function groupPage(signal, name) {
   const status = poll(signal, async () => {
     group = await request(groupPath(name), { signal });
     for (const action of actions) action.disabled = false;
-    show(content, stack(heldBackAlert(group.offsets), uncommittedAlert(group),
-      stats({ State: group.state, Members: count(group.member_count), Lag: count(group.lag) }),
+    findings.update();
+    show(content, stack(
+      stats({ State: group.state, Members: count(group.member_count), Lag: count(group.lag), ...heldBackStat(group.offsets) }),
       card('Offsets', offsetTable(group)), card('Members', memberTable(group.members)),
       group.type !== 'share' ? '' : h('div', { class: 'muted' },
         'This is a share group. Its lag counts the records that are not finished. See the jobs of the queue ',
         link('queues', name.replace(/^__resend\./, '')), '.')));
   });
-  return stack(heading(name, ...actions), status, message, content);
+  return stack(heading(name, ...actions), status, message, findings, content);
 }

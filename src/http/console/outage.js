@@ -7,7 +7,8 @@ import { count } from './format.js';
  * @typedef {{name: string, partition_count: number, partitions_leaderless: number,
  *   partitions_below_quorum: number, partitions_degraded: number}} AffectedTopic
  * @typedef {{affected_topics: AffectedTopic[], affected_topic_count: number}} Affected
- * @typedef {{severity: string, check: string, problem: string, remedy: string}} Finding
+ * @typedef {{severity: string, check: string, problem: string, remedy: string, node?: number,
+ *   topic?: string, group?: string}} Finding
  */
 
 const SHOWN_MAX = 10;
@@ -39,17 +40,47 @@ const findingList = (findings, style) => (findings.length
   : '');
 
 /**
- * Polls the diagnosis, and shows it in the result.
- * @param {AbortSignal} signal
+ * Polls the diagnosis, and shows the findings that are `wanted` in the result. Its `update` filters
+ * them again.
+ * @type {(signal: AbortSignal, path: string, wanted: (one: Finding) => boolean, intervalMs?: number) =>
+ *   HTMLElement & {update: () => void}}
  */
-export function findingsPanel(signal) {
+function pollFindings(signal, path, wanted, intervalMs) {
   const panel = stack();
-  poll(signal, () => request('v1/findings', { signal }).then((/** @type {{findings: Finding[]}} */ { findings }) => {
+  /** @type {Finding[] | undefined} */
+  let all;
+  const update = () => {
+    if (!all) return;
+    const findings = all.filter(wanted);
     if (!findings.length) panel.replaceChildren();
     else {
       show(panel, stack(findingList(findings.filter((one) => one.severity === 'error'), 'alert'),
         findingList(findings.filter((one) => one.severity !== 'error'), 'alert caution')));
     }
-  }, (error) => show(panel, h('div', { class: 'muted' }, `The health is unknown: ${error.message}`))));
-  return panel;
+  };
+  poll(signal, () => request(path, { signal }).then((reply) => {
+    all = reply.findings;
+    update();
+  }, (error) => {
+    all = undefined;
+    show(panel, h('div', { class: 'muted' }, `The health is unknown: ${error.message}`));
+  }), intervalMs);
+  return Object.assign(panel, { update });
 }
+
+/** @param {AbortSignal} signal */
+export const findingsPanel = (signal) => pollFindings(signal, 'v1/findings', () => true);
+
+/**
+ * The findings of a page's topics, and of its group instead of other groups. It refreshes rarely,
+ * because the broker examines every topic and group. Call `update` when `topics` has a new result.
+ * @param {AbortSignal} signal
+ * @param {() => string[]} topics
+ * @param {string} [group]
+ */
+export const findingsOf = (signal, topics, group) => pollFindings(signal, 'v1/findings?max_per_check=10000', (one) => {
+  if (group !== undefined && one.group !== undefined) return one.group === group;
+  if (one.topic !== undefined) return topics().includes(one.topic);
+  // The full disk of a single broker stops every topic.
+  return one.check === 'disk-full' && one.node === undefined;
+}, 5000);

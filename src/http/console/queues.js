@@ -2,6 +2,7 @@
 import { queuePath, request } from './api.js';
 import { announce, button, card, h, heading, link, notice, poll, show, stack, stats, table, warning } from './dom.js';
 import { count } from './format.js';
+import { findingsOf } from './outage.js';
 import { createQueue, deleteQueue, editQueueSetting, resendDeadLetters } from './queue_changes.js';
 import { settingsList } from './settings.js';
 
@@ -82,6 +83,8 @@ export function queuePage(signal, name) {
   const [message, content] = [stack(), stack()];
   /** @type {QueueDetail} */
   let queue;
+  const findings = findingsOf(signal,
+    () => (queue ? queue.topics.concat(queue.dead_letter_topic ?? []) : []), name);
   /** @param {string} text */
   const changed = (text) => {
     announce(message, text);
@@ -96,6 +99,7 @@ export function queuePage(signal, name) {
     remove.disabled = settings.element.hidden = false;
     resend.disabled = !queue.dead_letter_topic || (queue.dead !== null && queue.dead === queue.uncopied);
     settings.update(queue.config);
+    findings.update();
     show(content, stack(stats({
       Workers: h('a', { href: `#/groups/${encodeURIComponent(name)}` }, count(queue.workers)),
       Ready: jobs(queue.ready),
@@ -104,5 +108,5 @@ export function queuePage(signal, name) {
       Dead: jobs(queue.dead, 'warn'),
     }), deadLetterNote(queue), card('Partitions', partitionTable(queue))));
   });
-  return stack(heading(name, remove, resend), status, message, content, settings.element);
+  return stack(heading(name, remove, resend), status, message, findings, content, settings.element);
 }

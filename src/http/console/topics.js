@@ -5,10 +5,11 @@ import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
 import { count, size } from './format.js';
 import { consumersTab } from './groups.js';
+import { findingsOf } from './outage.js';
 import { RecordBrowser } from './record_browser.js';
 import { Throughput } from './throughput.js';
 import { addPartitions, settingsTab } from './topic_changes.js';
-import { heldBackAlerts, heldBackBadge, heldBackColumn } from './transactions.js';
+import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
 
 /**
  * @typedef {import('./api.js').Topic} Topic
@@ -64,13 +65,8 @@ export function topicsPage(signal) {
 /** @param {import('./api.js').Partition} row */
 function statusCell(row) {
   if (row.error) return h('span', { class: 'bad' }, row.error);
-  return row.damage ? badge('damaged', 'bad') : badge('online', 'good');
+  return row.damage ? h('span', { class: 'bad' }, badge('damaged', 'bad'), ` ${row.damage.join('; ')}`) : badge('online', 'good');
 }
-
-/** @param {TopicDetail} topic */
-const damageAlerts = (topic) => topic.partitions.filter((row) => row.damage).map((row) =>
-  h('div', { class: 'alert', role: 'alert' },
-    `Partition ${row.partition}: ${row.damage?.join('; ')}. Consumers stop there. The broker's log has the cause.`));
 
 /** @param {TopicDetail} topic */
 const partitionTable = (topic) => card('', table(topic.partitions, [
@@ -89,7 +85,6 @@ const partitionTable = (topic) => card('', table(topic.partitions, [
 export function topicPage(signal, name, tab = 'records') {
   const [message, summary, content] = [stack(), stack(), stack()];
   const throughput = new Throughput();
-  const heldBackAlert = heldBackAlerts();
   /** @type {TopicDetail} */
   let topic;
   /** @type {RecordBrowser | undefined} */
@@ -115,12 +110,17 @@ export function topicPage(signal, name, tab = 'records') {
     topic = await request(topicPath(name), { signal });
     produce.disabled = grow.disabled = false;
     throughput.add([topic]);
-    show(summary, stack(...damageAlerts(topic), heldBackAlert(topic.partitions), stats({
+    show(summary, stack(stats({
       Partitions: count(topic.partition_count),
       // Compaction removes records and keeps their offsets.
       [topic.compacted ? 'Offsets (compacted topic)' : 'Records']: count(topic.record_count),
       Size: size(topic.size_bytes),
       ...(topic.archived_bytes ? { Archived: size(topic.archived_bytes) } : {}),
+      ...(topic.partitions_damaged > 0 && {
+        'Damaged partitions': h('a', { href: `#/topics/${encodeURIComponent(name)}/partitions`, class: 'bad' },
+          count(topic.partitions_damaged)),
+      }),
+      ...heldBackStat(topic.partitions),
       ...(topic.replicas > 1 && {
         'Replicas / write / read quorum': `${topic.replicas} / ${topic.write_quorum} / ${topic.read_quorum}`,
       }),
@@ -135,5 +135,5 @@ export function topicPage(signal, name, tab = 'records') {
     else content.append((browser = new RecordBrowser(topic, signal)).element);
   });
   return stack(heading(name, button('Delete', () => deleteTopic(name), 'danger'), grow, produce),
-    status, message, summary, content);
+    status, message, findingsOf(signal, () => [name]), summary, content);
 }

@@ -27,22 +27,12 @@ export const heldBackColumn = (rows) =>
 export const heldBackBadge = ({ held_back: held }) => (held ? badge(`${count(held)} held back`, 'warn') : '');
 
 /**
- * Returns a function that makes the alert for each poll of a page. Short transactions would make it
- * flicker, so it appears once a partition is blocked at the same offset in two polls.
- * @returns {(partitions: (Holder & {topic?: string, partition: number, end_offset: number})[]) => HTMLElement | string}
+ * An entry for `stats`, if any row has records behind an open transaction.
+ * @type {(rows: Holder[]) => Record<string, HTMLElement>}
  */
-export function heldBackAlerts() {
-  let before = new Set();
-  return (partitions) => {
-    const blocked = partitions.filter((row) => row.held_back)
-      .map((row) => `${row.topic}/${row.partition}/${row.end_offset - (row.held_back ?? 0)}`);
-    const lasts = blocked.some((place) => before.has(place));
-    before = new Set(blocked);
-    const held = partitions.reduce((sum, row) => sum + (row.held_back ?? 0), 0);
-    return !lasts ? '' : h('div', { class: 'alert warn', role: 'status' },
-      `An open transaction holds back ${count(held)} ${held === 1 ? 'record' : 'records'} from read_committed `
-        + 'consumers and from this console. ', h('a', { href: '#/transactions' }, 'Show transactions'));
-  };
+export function heldBackStat(rows) {
+  const held = rows.reduce((sum, row) => sum + (row.held_back ?? 0), 0);
+  return held ? { 'Held back by transactions': h('a', { href: '#/transactions' }, count(held)) } : {};
 }
 
 /** @param {Transaction} transaction */

@@ -50,9 +50,11 @@ void get_readiness(Exchange& exchange) {
 // The findings name topics and groups, as the metrics do for the same permission.
 void list_findings(Exchange& exchange) {
   exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
-  const auto respond = [&exchange](stream::Findings all) {
+  const auto per_check =
+      static_cast<std::size_t>(exchange.number("max_per_check", 1, 10'000).value_or(10));
+  const auto respond = [&exchange, per_check](stream::Findings all) {
     Json list = Json::array();
-    for (const stream::Finding& one : stream::abridged(std::move(all)))
+    for (const stream::Finding& one : stream::abridged(std::move(all), per_check))
       list.push_back(finding_json(one));
     exchange.respond(200, {{"findings", std::move(list)}});
   };

@@ -31,7 +31,7 @@ const steps = {
     assert.equal(await committed(node), 4);
     await page.close();
     const blind = await openPage(node, 'nobody', '#/topics/orders/consumers');
-    await blind.getByText('needs an ACL that allows Describe').waitFor();
+    await blind.getByRole('alert').getByText('needs an ACL that allows Describe').waitFor();
     await blind.close();
   },
 

@@ -1,7 +1,7 @@
 // Uses every page of the console, on a broker without logins.
 const assert = require('node:assert/strict');
 const { spawn, spawnSync } = require('node:child_process');
-const { MARKUP, openPage, shot, startNode, step } = require('./harness.cjs');
+const { MARKUP, openPage, shot, startNode, step, until } = require('./harness.cjs');
 
 let node, base, broker;
 const post = (path, body) => node.call('POST', path, body);
@@ -178,16 +178,59 @@ const steps = {
     await page.route(/v1\/topics(\/payments)?$/, async (route) => {
       const json = await (await route.fetch()).json();
       if (json.topics) json.topics.find((topic) => topic.name === 'payments').partitions_damaged = 1;
-      else json.partitions[0].damage = damage;
+      else [json.partitions_damaged, json.partitions[0].damage] = [1, damage];
       await route.fulfill({ json });
     });
     await page.goto(`${base}#/topics`);
     await page.getByRole('row').filter({ hasText: 'payments' }).getByText('1 damaged').waitFor();
-    await page.goto(`${base}#/topics/payments/partitions`);
-    await page.getByRole('alert').filter({ hasText: `Partition 0: ${damage.join('; ')}` }).waitFor();
+    await page.goto(`${base}#/topics/payments`);
+    await page.locator('.stats .card').filter({ hasText: 'Damaged partitions' }).getByRole('link', { name: '1' }).click();
+    await page.getByRole('row', { name: `0 damaged ${damage.join('; ')}` }).waitFor();
     await page.getByText('damaged', { exact: true }).waitFor();
     await shot(page, 'damage');
     await page.unrouteAll({ behavior: 'ignoreErrors' });
+  },
+
+  async 'a page shows the findings of its subject'(page) {
+    await post('v1/queues', { name: 'billers', topics: ['payments'] });
+    const findings = Object.entries({
+      Topic: { check: 'damaged', topic: 'payments' },
+      Queue: { check: 'queue-full', topic: 'payments', group: 'billers' },
+      Group: { check: 'dead-letter-topic', group: 'billers' },
+      Neighbor: { check: 'queue-full', topic: 'payments', group: 'others' },
+      Elsewhere: { check: 'damaged', topic: 'audit' },
+      Node: { check: 'disk-full', node: 2 },
+      Broker: { check: 'disk-full' },
+    }).map(([problem, scope]) => ({ severity: 'error', problem, remedy: MARKUP, ...scope }));
+    await page.route(/v1\/findings/, (route) => route.fulfill({ json: { findings } }));
+    for (const [fragment, wanted] of [
+      ['topics/payments', 'Topic.Queue.Neighbor.Broker.'],
+      ['groups/billers', 'Topic.Queue.Group.Broker.'],
+      ['topics/audit', 'Elsewhere.Broker.'],
+      ['queues/billers', 'Topic.Queue.Group.Broker.'],
+    ]) {
+      await page.goto(`${base}#/${fragment}`);
+      await until(`the findings of ${fragment}`, async () =>
+        (await page.getByRole('alert').locator('strong').allInnerTexts()).join('') === wanted);
+    }
+    assert.equal(await page.getByText(MARKUP).count(), 4);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await node.call('DELETE', 'v1/queues/billers');
+  },
+
+  async 'a page has its finding, also if the overview leaves it out'(page) {
+    await post('v1/topics', { name: 'dead' });
+    const names = Array.from({ length: 11 }, (_, i) => `queue-${i + 10}`);
+    const config = { 'errors.deadletterqueue.topic.name': 'dead' };
+    for (const name of names) await post('v1/queues', { name, topics: ['audit'], config });
+    await node.call('DELETE', 'v1/topics/dead');
+    const { findings } = await node.call('GET', 'v1/findings');
+    const [omitted, ...more] = names.filter((name) => !findings.some((one) => one.group === name));
+    assert.deepEqual(more, []);
+    await page.goto(`${base}#/queues/${omitted}`);
+    await page.getByRole('alert').filter({ hasText: `'${omitted}' without 'dead'` }).waitFor();
+    await shot(page, 'queue-finding');
+    assert.equal((await node.fetch('GET', 'v1/findings?max_per_check=0')).status, 400);
   },
 
   async 'delete a topic'(page) {

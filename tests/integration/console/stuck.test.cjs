@@ -20,6 +20,8 @@ async function startClient(node, ...words) {
 
 const produce = (node, count) => node.call('POST', 'v1/topics/orders/records', Array(count).fill({ value: 'paid' }));
 const press = (scope, name) => scope.getByRole('button', { name, exact: true }).click();
+const finding = (page, text) => page.getByRole('alert').filter({ hasText: text }).waitFor();
+const heldBack = (page) => page.locator('.stats .card').filter({ hasText: 'Held back' }).getByRole('link', { name: '42', exact: true });
 
 const steps = {
   async 'a consumer without a commit has lag'({ node, page, picture }) {
@@ -27,15 +29,18 @@ const steps = {
     await startClient(node, 'consumer', 'orders', 'billing');
     await page.goto('#/groups/billing');
     await page.getByRole('row', { name: 'orders 0 none yet 5,000 5,000' }).waitFor();
-    await page.getByText('has not committed yet in 1 of its partitions').waitFor();
+    await finding(page, "Group 'billing' has a lag of 5000 in partitions without a first commit");
     await picture(page, 'group-uncommitted');
   },
 
-  async 'records behind an open transaction are shown'({ node, page, picture }) {
+  async 'records behind an open transaction are shown'({ node, page, picture, size }) {
     await startClient(node, 'transaction', 'orders', ID);
     await produce(node, 41);
     await page.getByRole('row', { name: 'orders 0 none yet 5,042 5,042 42' }).waitFor();
-    await page.getByText('holds back 42 records').waitFor();
+    await heldBack(page).waitFor();
+    // The broker reports a transaction after 30 s, so only one run waits for that.
+    const reported = () => size > 1 || finding(page, "holds back consumers of partition 0 of 'orders'");
+    await reported();
     await picture(page, 'group-held-back');
     for (const [fragment, name] of [['groups', 'billing'], ['topics', 'orders'], ['topics/orders/consumers', 'billing']]) {
       await page.goto(`#/${fragment}`);
@@ -43,11 +48,23 @@ const steps = {
     }
     await page.goto('#/topics/orders/partitions');
     await page.getByRole('row', { name: /^0 online.* 42$/ }).waitFor();
-    await page.getByText('holds back 42 records').waitFor();
+    await reported();
+    assert.equal(await page.getByText('without a first commit').count(), 0);
     await picture(page, 'topic-held-back');
-    await page.getByRole('link', { name: 'Show transactions' }).click();
+    await heldBack(page).click();
     await page.getByRole('row', { name: /^checkout.* Ongoing orders .* 15 minutes 42/ }).waitFor();
     await picture(page, 'transactions');
+  },
+
+  async 'a user who may not read the findings sees what is held back'({ node }) {
+    node.varve('acl', 'create', '--principal', 'nobody', '--operation', 'describe', '--topic', 'orders', '--group', 'billing');
+    for (const fragment of ['#/groups/billing', '#/topics/orders/partitions']) {
+      const page = await openPage(node, 'nobody', fragment);
+      await heldBack(page).waitFor();
+      await page.getByText(/The health is unknown.*needs an ACL/).waitFor();
+      await until('no alert', async () => !await page.getByRole('alert').count());
+      await page.close();
+    }
   },
 
   async 'a share group has members and the lag of the command'({ node, page, picture }) {
@@ -89,14 +106,14 @@ const steps = {
     await page.getByText('No open transactions').waitFor();
     await page.goto('#/topics/orders');
     await page.getByRole('cell', { name: '5041', exact: true }).waitFor();
-    assert.equal(await page.getByText(/holds back|uncommitted/).count(), 0);
+    assert.equal(await page.getByText(/holds back|Held back|uncommitted/).count(), 0);
   },
 };
 
 module.exports = async () => {
   for (const size of [1, 3]) {
     const [node] = await startCluster({ size });
-    const scene = { node, page: await openPage(node, 'permitted'), picture: size === 1 ? shot : () => {} };
+    const scene = { node, size, page: await openPage(node, 'permitted'), picture: size === 1 ? shot : () => {} };
     try {
       for (const [name, run] of Object.entries(steps)) await step(`${name}, nodes: ${size}`, () => run(scene));
     } finally {
