@@ -74,14 +74,17 @@ TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", 
   auto open = producer.begin().value();
   producer.send("t", {.value = bytes("open")}).value();
   producer.flush().value();
-  const Arguments commands[] = {{"topic", "describe", "t"}, {"group", "describe", "g", "--json"}};
-  for (const Arguments& command : commands)
-    CHECK_THAT(ask(command).err,
-               Catch::Contains("holds back 1 offset in partition 0 of topic 't'"));
+  const Arguments topic{"topic", "describe", "t", "--json"};
+  const Arguments group{"group", "describe", "g", "--json"};
+  CHECK_THAT(ask(group).err, Catch::Contains("holds back 1 offset in partition 0 of topic 't'"));
+  // Whether that is a fault is for the broker to say.
+  const auto described = ask(topic);
+  CHECK_THAT(described.out, Catch::Contains(R"("held_back":1)"));
+  CHECK(described.err.empty());
   open.commit().value();
   // The marker follows the reply to the commit.
-  for (const Arguments& command : commands)
-    CHECK(comes_true([&] { return ask(command).err.empty(); }));
+  CHECK(comes_true([&] { return ask(group).err.empty(); }));
+  CHECK_THAT(ask(topic).out, !Catch::Contains("held_back"));
 }
 
 }  // namespace varve::test

@@ -30,10 +30,11 @@ void print_finding(Report& report, const Finding& finding) {
 }
 
 TopicFindings findings_of_topics(const Connection& connection,
-                                 const std::vector<std::string>& topics) {
+                                 const std::vector<std::string>& topics, bool with_probes) {
   const auto client = WireClient::connect(for_probes(connection));
   if (!client.has_value()) return std::nullopt;
-  const auto response = (*client)->call(wire::VarveHealthRequest{.topics = topics}, 0);
+  const auto response =
+      (*client)->call(wire::VarveHealthRequest{.of_data = with_probes, .topics = topics}, 0);
   if (!response || !response->is_of_topics) return std::nullopt;
   std::map<std::string, Findings> all;
   for (const Finding& one : response->findings) all[one.topic.value_or("")].push_back(one);

@@ -18,10 +18,11 @@ Json finding_json(const Finding& finding);
 // Two lines of text.
 void print_finding(Report& report, const Finding& finding);
 
-// By topic. Nullopt if the broker does not tell, as releases before 0.4.
+// By topic. Nullopt if the broker does not tell, as releases before 0.4. `with_probes` adds the
+// checks that make it send requests to all leaders and the coordinator.
 using TopicFindings = std::optional<std::map<std::string, Findings>>;
 TopicFindings findings_of_topics(const Connection& connection,
-                                 const std::vector<std::string>& topics);
+                                 const std::vector<std::string>& topics, bool with_probes);
 
 // For a command that gives a verdict.
 void add_detailed_exit(Command& command, bool& is_detailed);

@@ -1,5 +1,7 @@
 #include "held_back.hpp"
 
+#include <limits>
+
 #include <fmt/format.h>
 
 #include "cli/deletion.hpp"
@@ -50,6 +52,13 @@ PartitionOffsets find_held_back(Connection connection, const PartitionOffsets& p
 }
 
 }  // namespace
+
+PartitionOffsets held_back_in(const Client& client, const std::vector<std::string>& topics) {
+  Result<PartitionOffsets> positions = client.partitions(topics);
+  if (!positions || positions->empty()) return {};
+  for (auto& entry : *positions) entry.second = std::numeric_limits<std::int64_t>::max();
+  return find_held_back(for_probes(client.connection()), *positions);
+}
 
 void warn_of_open_transactions(const Connection& connection, const PartitionOffsets& positions,
                                std::string_view flag) {

@@ -231,9 +231,21 @@ Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRang
   return partitions;
 }
 
+// Returns false, and adds nothing, if the topic has no records behind an open transaction.
+bool add_held_back(Json& partitions, const std::string& topic, const PartitionOffsets& held) {
+  const auto first = held.lower_bound({topic, 0});
+  if (first == held.end() || first->first.topic != topic) return false;
+  for (Json& row : partitions) {
+    const auto found = held.find({topic, row["partition"].get<std::int32_t>()});
+    row["held_back"] = found == held.end() ? std::int64_t{0} : found->second;
+  }
+  return true;
+}
+
 // Adds the ends of its partitions to `ends`.
 Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report,
-                            const TopicFindings& diagnosis, PartitionOffsets& ends) {
+                            const TopicFindings& diagnosis, const PartitionOffsets& held,
+                            PartitionOffsets& ends) {
   const Result<KafkaMetadata> metadata = client.topic(request.name);
   if (!metadata.has_value()) return metadata.error();
   const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
@@ -249,8 +261,9 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
   const PartitionOffsets archived = archived_bytes_of(client, available);
   std::int64_t archived_sum = 0;
   for (const auto& [id, size] : archived) archived_sum += size;
-  const Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{},
-                                          replica_lags(client, **metadata), archived);
+  Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{},
+                                    replica_lags(client, **metadata), archived);
+  const bool is_held = add_held_back(partitions, request.name, held);
   const int replicas = replication_factor(topic);
   const auto quorum = write_quorum_of(configs ? configs->all : TopicConfigs(), replicas);
   const Findings findings =
@@ -273,8 +286,10 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
     if (archived_sum > 0) report.line(fmt::format("archive {} bytes", archived_sum));
     for (const auto& [key, value] : shown) report.line(fmt::format("config  {}={}", key, value));
     report.line("");
-    report.list(partitions, {"partition", "leader", "replicas", "in_sync", "lag", "start_offset",
-                             "end_offset"});
+    std::vector<std::string> columns{"partition", "leader",       "replicas",  "in_sync",
+                                     "lag",       "start_offset", "end_offset"};
+    if (is_held) columns.emplace_back("held_back");
+    report.list(partitions, columns);
     for (const Finding& one : findings) print_finding(report, one);
   }
   if (!ranges) return ranges.error();
@@ -286,15 +301,20 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
 Result<void> describe_topics(const Client& client, const TopicRequest& request, Report& report) {
   const auto names = request.selection.resolve(client);
   if (!names) return names.error();
-  const TopicFindings diagnosis = findings_of_topics(client.connection(), *names);
+  TopicFindings diagnosis = findings_of_topics(client.connection(), *names, false);
+  const PartitionOffsets held = diagnosis ? held_back_in(client, *names) : PartitionOffsets();
+  // The check of transactions needs the probes, which cost more and wait for a stalled node.
+  if (!held.empty())
+    if (auto probed = findings_of_topics(client.connection(), *names, true))
+      diagnosis = std::move(probed);
   PartitionOffsets ends;
   for (const std::string& name : *names) {
     if (name != names->front() && !report.json()) report.line("");
     VARVE_CLI_TRY(describe_topic(client, {.name = name, .all_configs = request.all_configs}, report,
-                                 diagnosis, ends));
+                                 diagnosis, held, ends));
   }
   report.flush();
-  warn_of_open_transactions(client.connection(), ends);
+  if (!diagnosis) warn_of_open_transactions(client.connection(), ends);
   return {};
 }
 

@@ -22,9 +22,9 @@ void set_findings(wire::VarveHealthResponse& response, const stream::Findings& a
   }
 }
 
-stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& names) {
+stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& names,
+                                    stream::Findings all) {
   const std::set<std::string> asked(names.begin(), names.end());
-  stream::Findings all = stream::known_findings(call.service());
   // In a cluster, a full disk that stops a topic is its finding no-write-quorum.
   const auto full =
       std::ranges::find(all, stream::to_text(stream::Health::disk_full), &stream::Finding::check);
@@ -54,7 +54,15 @@ void handle(Call& call, wire::VarveStatusRequest& /*request*/,
 void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResponse& response) {
   if (request.topics) {
     response.is_of_topics = true;
-    return set_findings(response, findings_of_topics(call, *request.topics));
+    const auto answer = [&call, &request, &response](stream::Findings all) {
+      set_findings(response, findings_of_topics(call, *request.topics, std::move(all)));
+    };
+    const auto is_visible = [&call](const std::string& name) {
+      return call.allows(Operation::describe, ResourceType::topic, name);
+    };
+    if (!request.of_data || std::ranges::none_of(*request.topics, is_visible))
+      return answer(stream::known_findings(call.service()));
+    return stream::diagnose(*call.context().routed, call.then<stream::Findings>(answer));
   }
   response.error = call.authorize_cluster(Operation::describe);
   if (response.error != Code::none) return;

@@ -41,6 +41,9 @@ const steps = {
     // The broker reports a transaction after 30 s, so only one run waits for that.
     const reported = () => size > 1 || finding(page, "holds back consumers of partition 0 of 'orders'");
     await reported();
+    const described = JSON.parse(node.varve('topic', 'describe', 'orders', '--json'));
+    assert.equal(described.partitions[0].held_back, 42);
+    if (size === 1) assert.deepEqual(described.findings.map((one) => one.check), ['open-transaction']);
     await picture(page, 'group-held-back');
     for (const [fragment, name] of [['groups', 'billing'], ['topics', 'orders'], ['topics/orders/consumers', 'billing']]) {
       await page.goto(`#/${fragment}`);
