@@ -27,8 +27,8 @@ varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim 
                 BRIEF --with write-caching --seed 2035 FULL --with write-caching --seed 2035 --seeds 2)
 varve_cluster_sim_test("queues and the archive keep their records" --with archive,queues --seed 1857)
 varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
-varve_cluster_sim_test("brokers keep them through a backup" --seed 3736)
-varve_cluster_sim_test("brokers keep them through aimed faults" --seed 3492)
+varve_cluster_sim_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
+varve_cluster_sim_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
 set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
                   "cluster sim: queues keep delays and dead letters" APPEND PROPERTY LABELS full)
 varve_cluster_sim_test("a remount counts as a lost cache" --seed 70

@@ -214,7 +214,7 @@ Result<void> resend_in_steps(QueueClient& client, const QueueRequest& request,
     if (wanted == 0) return {};
     step.letters_max = static_cast<std::int32_t>(std::min<std::uint64_t>(wanted, INT32_MAX));
     const auto done = client.ask_once(step);
-    const Result<void> outcome = check_queue_response(done, what);
+    Result<void> outcome = check_queue_response(done, what);
     bool has_moved = false;
     if (done) {
       has_moved =
@@ -236,7 +236,7 @@ Result<void> resend_in_steps(QueueClient& client, const QueueRequest& request,
     } else if (Steady::now() - progress_at < client.connection().timeout) {
       std::this_thread::sleep_for(std::chrono::milliseconds(200));
     } else {
-      VARVE_CLI_TRY(outcome);
+      if (!outcome) return outcome;
       return broker_error(what + ": another resend holds them; try again in 30 seconds");
     }
   }

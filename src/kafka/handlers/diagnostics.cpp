@@ -29,8 +29,11 @@ stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& 
   const auto full =
       std::ranges::find(all, stream::to_text(stream::Health::disk_full), &stream::Finding::check);
   if (full != all.end() && !call.catalog().cluster()) {
-    const stream::Finding of_all = *full;
-    for (const std::string& name : asked) all.emplace_back(of_all).scope.topic = name;
+    stream::Finding of_topic = *full;
+    for (const std::string& name : asked) {
+      of_topic.scope.topic = name;
+      all.push_back(of_topic);
+    }
   }
   std::erase_if(all, [&](const stream::Finding& one) {
     const stream::FindingScope& scope = one.scope;

@@ -118,17 +118,21 @@ Findings transaction_findings(const OpenTransactions& open) {
   if (open.error != Errc::none) return {failed_check("transactions", to_text(open.error))};
   Findings all;
   for (const TransactionInfo& one : open.items) {
-    const auto held = std::ranges::find_if(
-        one.partitions, [](const TransactionPartition& place) { return place.held_back > 0; });
-    const bool holds = held != one.partitions.end();
-    if (one.age < (holds ? 30s : 60s)) continue;
-    Finding& found = all.emplace_back(
+    std::map<std::string, std::vector<std::int32_t>> held;
+    for (const TransactionPartition& place : one.partitions)
+      if (place.held_back > 0)
+        held[place.topic].push_back(static_cast<std::int32_t>(place.partition));
+    if (one.age < (held.empty() ? 60s : 30s)) continue;
+    const Finding general(
         checks::open_transaction,
         fmt::format("a transaction that began {} s ago holds back consumers", one.age / 1s),
         "see 'varve transaction list' and 'varve transaction abort'");
-    if (!holds) continue;
-    found.scope = {held->topic, static_cast<std::int32_t>(held->partition)};
-    found.cause += " of " + some_partitions(1, {held->topic, found.scope.partition});
+    if (held.empty()) all.push_back(general);
+    for (const auto& [topic, partitions] : held) {
+      Finding& found = all.emplace_back(general);
+      found.scope = {topic, partitions.front()};
+      found.cause += " of " + some_partitions(partitions.size(), {topic, partitions.front()});
+    }
   }
   return all;
 }
