@@ -173,7 +173,7 @@ TEST_CASE("handler queue: a handler that outlives the queue is destroyed when it
 
 TEST_CASE("shared handler: every call of a log takes a move-only handler", "[async]") {
   std::vector<std::future<void>> calls;
-  const auto once = [&]<class Value>(Value value) {
+  const auto once = [&]<class Value>(const Value& value) {
     std::promise<void> called;
     calls.push_back(called.get_future());
     return shared_handler([called = std::move(called), value](auto&) mutable -> Value {
