@@ -68,6 +68,7 @@ class SessionReader {
 
   bool finds_batches_without_session() {
     std::vector<stream::FetchPartition> all;
+    all.reserve(positions_.size());
     for (const auto& entry : positions_) all.push_back(wanted_of(entry.first));
     const auto found = stream::wait_for<stream::FetchResult>(
         [&](const auto& done) { service_.fetch(request_for(std::move(all), 0ms), done); });
