@@ -330,13 +330,14 @@ void Group::tell_changes(bool thorough) {
   if (!core_.replica) return;
   const Replica& replica = *core_.replica;
   core_.shared->budgets.count_unstored(unstored_bytes_, replica.buffered_bytes());
-  const Summary now{replica.term(), replica.leader_id(), replica.failure().has_value()};
-  const bool is_due = thorough || summary_ != now;
-  if (is_due || !origin_.begun() || replica.asleep())
+  const auto tell_events = [&] {
     events_.tell(core_.shared->options.logger.get(), core_.log, replica, origin_.begun(),
                  core_.shared->relocation);
-  if (origin_.founding()) return;
-  summary_ = now;
+  };
+  if (origin_.founding()) return tell_events();  // a job is writing the term
+  const Summary now{replica.term(), replica.leader_id(), replica.failure().has_value()};
+  const bool is_due = std::exchange(summary_, now) != now || thorough;
+  if (is_due || !origin_.begun() || replica.asleep()) tell_events();
   if (watchers_.empty() && !core_.shared->listener) return;
   is_due ? (void)tell_state() : watchers_.tell_committed(core_.replica_log->committed());
 }
