@@ -32,7 +32,8 @@ class VarveLibraftConan(ConanFile):  # type: ignore[misc]  # Conan has no type i
 
     def source(self) -> None:
         # Conan takes the format from the file name, and the second address has none.
-        get(self, **self.conan_data["sources"][self.version], filename="raft.tar.gz", strip_root=True)
+        archive = self.conan_data["sources"][self.version]
+        get(self, **archive, filename="raft.tar.gz", strip_root=True)
 
     def generate(self) -> None:
         toolchain = CMakeToolchain(self)
