@@ -3,10 +3,12 @@
 
 #include <string_view>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0::stream {
 
 // TOPIC-PARTITION.ID
-bool is_partition_folder(std::string_view name);
+VARVE_EXPORT bool is_partition_folder(std::string_view name);
 
 // Returns the test for the files of a folder that count towards DiskLimits::bytes_max, or null if
 // the folder does not count.

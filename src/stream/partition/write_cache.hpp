@@ -51,7 +51,7 @@ class WriteCache {
   bool admit(const Log& log, std::int64_t end, std::uint64_t bytes);
   // Any thread, without blocking. Call it after such an append is written: unless the mark is
   // durable, the result is false, and the append must be synced.
-  bool keeps_unsynced();
+  VARVE_EXPORT bool keeps_unsynced();
   // A partition has the mark only while it gets such appends.
   bool needs_review();
   void review(Log& log);
