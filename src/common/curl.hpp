@@ -3,7 +3,9 @@
 
 #include <arpa/inet.h>
 #include <curl/curl.h>
+#include <unistd.h>
 
+#include <cstdlib>
 #include <functional>
 #include <string>
 
@@ -77,7 +79,10 @@ class CurlSetup {
     set(CURLOPT_URL, url.c_str());
     set(CURLOPT_USERAGENT, "varve/" VARVE_VERSION_STRING);
     set(CURLOPT_NOSIGNAL, 1L);
-    if (ca_file.empty()) return;
+    if (ca_file.empty()) {
+      trust_system_authorities();
+      return;
+    }
     set(CURLOPT_CAINFO, ca_file.c_str());
     // libcurl also trusts a built-in directory. This fails only if its TLS library has none.
     curl_easy_setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
@@ -94,6 +99,15 @@ class CurlSetup {
   CURLcode status() const noexcept { return status_; }
 
  private:
+  // A libcurl that was built for another distribution names a file that this one lacks.
+  void trust_system_authorities() noexcept {
+    const char* const named = ::secure_getenv("SSL_CERT_FILE");
+    char* built_in = nullptr;
+    curl_easy_getinfo(easy_, CURLINFO_CAINFO, &built_in);
+    if (named != nullptr && built_in != nullptr && ::access(built_in, R_OK) != 0)
+      set(CURLOPT_CAINFO, named);
+  }
+
   CURL* easy_;
   CURLcode status_ = CURLE_OK;
 };
