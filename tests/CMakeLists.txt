@@ -33,6 +33,19 @@ add_test(NAME "scripts: only the analyzer's false leaks are dropped"
 add_test(NAME "scripts: the benchmarks select, skip and judge their rows"
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_bench.py")
 
+# With that macro, static libraries show what shared ones would export.
+if(CMAKE_CXX_FLAGS MATCHES "-DVARVE_SHARED" AND NOT BUILD_SHARED_LIBS AND NOT VARVE_TEST_FOLDERS)
+  list(TRANSFORM varve_modules PREPEND varve_ OUTPUT_VARIABLE libraries)
+  set(archives "")
+  foreach(library IN ITEMS varve ${libraries} varve_cli_parts)
+    if(TARGET ${library})
+      list(APPEND archives "$<TARGET_FILE:${library}>")
+    endif()
+  endforeach()
+  add_test(NAME "packages: each library exports what the others call"
+           COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_exports.py" ${archives})
+endif()
+
 if(CMAKE_VERIFY_INTERFACE_HEADER_SETS AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.24) # which has them
   add_test(NAME "headers: each compiles alone"
            COMMAND ${CMAKE_COMMAND} --build "${PROJECT_BINARY_DIR}" --target
