@@ -71,6 +71,17 @@ TEST_CASE("placement: replicas use all racks, few copysets and all nodes evenly"
   CHECK(spread(nodes, &Candidate::leaders) <= 4);   // of 20
 }
 
+TEST_CASE("placement: nodes that have a rack each are loaded evenly", "[placement]") {
+  const int count = GENERATE(4, 5, 7, 8, 10);
+  CAPTURE(count);
+  std::vector<Candidate> nodes = in_racks(count, count);
+  Placement placement(nodes);
+  std::vector<NodeIds> partitions(20 * nodes.size());
+  for (NodeIds& one : partitions) one = placement.place(3);
+  add_load(nodes, partitions);
+  CHECK(spread(nodes, &Candidate::replicas) <= 6);  // of 60
+}
+
 TEST_CASE("placement: a node that is down is the last choice and never leads", "[placement]") {
   std::vector<Candidate> nodes = in_racks(3, 0);
   nodes[0].usable = false;

@@ -50,11 +50,13 @@ std::vector<Candidate> Placement::interleave_racks(std::uint64_t round) const {
     return shuffle_key(round, a.id) < shuffle_key(round, b.id);
   });
   std::map<std::string, std::size_t> seen;
-  std::map<NodeId, std::size_t> rank;
-  for (const Candidate& node : order) rank[node.id] = node.rack.empty() ? 0 : seen[node.rack]++;
-  std::stable_sort(order.begin(), order.end(), [&](const Candidate& a, const Candidate& b) {
-    return std::tie(rank[a.id], a.rack) < std::tie(rank[b.id], b.rack);
-  });
+  std::map<std::string, std::size_t> turn;  // shuffled too, or all rounds would cut the same sets
+  std::map<NodeId, std::pair<std::size_t, std::size_t>> rank;
+  for (const Candidate& node : order)
+    rank[node.id] = {node.rack.empty() ? 0 : seen[node.rack]++,
+                     turn.try_emplace(node.rack, turn.size()).first->second};
+  std::stable_sort(order.begin(), order.end(),
+                   [&](const Candidate& a, const Candidate& b) { return rank[a.id] < rank[b.id]; });
   return order;
 }
 
