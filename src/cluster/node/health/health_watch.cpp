@@ -15,6 +15,9 @@ void HealthWatch::tick() {
   own.sync_us = disk_.reading().latency().count();
   own.is_opening = !has_caught_up_ && replicas_.is_opening();
   own.findings = findings_;
+  if (core_.ready)  // it may have become so since they were collected
+    std::erase_if(own.findings,
+                  [](const stream::Finding& one) { return one.check == stream::checks::starting; });
   clock_.describe(own);
   // Every start catches up, and a full disk has its own events.
   const bool is_quiet = own.health == Health::catching_up || own.health == Health::disk_full;
@@ -52,7 +55,7 @@ stream::Findings HealthWatch::control_findings() const {
   stream::Findings own = replicas_.failures();
   if (const std::string reason = views_.status().waiting_for; !core_.ready && !reason.empty())
     own.emplace_back(stream::checks::starting, "it is not ready: " + reason,
-                     "start a majority of the nodes, and read its log");
+                     "wait; if this lasts, start a majority of the nodes, and read its log");
   for (const auto& [id, node] : core_.metadata->nodes()) {
     if (gossip_.is_down(id) || core_.relay.route(node.address).empty()) continue;
     own.emplace_back(stream::checks::link_broken,
