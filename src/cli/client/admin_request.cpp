@@ -132,7 +132,8 @@ Result<void> wait_for_moves(const cluster::Admin& admin, Report& report,
     report.item({{"moving", described->moving}},
                 described->moving > 0
                     ? fmt::format("partitions still moving: {}", described->moving)
-                    : "waiting for a node that is up and has space; see 'varve node list'");
+                    : "no partition is moving; if this lasts, check in 'varve node list' that "
+                      "enough nodes are up and have space");
     report.flush();
   }
   if (check) VARVE_CLI_TRY(check());
