@@ -118,13 +118,12 @@ class WritePolicy {
     const std::uint64_t usual = sync_bytes_ == 0 ? step_bytes : small_sync_bytes;
     const std::uint64_t least = reserve_bytes_ != 0 ? std::min(usual, reserve_bytes_ / 2) : usual;
     const std::uint64_t ahead = limit_ahead(std::max(4 * sync_bytes, least));
-    return {
-        .way = WriteWay::overwrite,
-        .pages = {page_bytes, std::max(usual, std::bit_floor(ahead)), /*mapped=*/sync_bytes_ == 0},
-        .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
-        .written_bytes_min = written_bytes_min(page_bytes),
-        .ahead_bytes_min = ahead * 3 / 4,
-        .ahead_bytes = ahead};
+    return {.way = WriteWay::overwrite,
+            .pages = {page_bytes, std::max(usual, std::bit_floor(ahead))},
+            .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
+            .written_bytes_min = written_bytes_min(page_bytes),
+            .ahead_bytes_min = ahead * 3 / 4,
+            .ahead_bytes = ahead};
   }
 
   // Less than a step ahead is not worth waking the background.

@@ -28,7 +28,6 @@ inline constexpr std::uint64_t large_page_bytes = 2u << 20;  // a processor also
 struct PageShape {
   std::uint64_t page_bytes = small_page_bytes;
   std::uint64_t step_bytes = 128u << 10;  // prepared at once; a multiple of `page_bytes`
-  bool mapped = true;                     // false: a sync would write-protect them before their use
 };
 
 // Any thread.
@@ -149,10 +148,8 @@ class SegmentSpace {
     const std::uint64_t begin = ready_.load(std::memory_order_relaxed);
     if (end <= begin) return {};
     // Page faults make only small pages. Nothing was stored here yet, so zeros may be written.
-    const bool zeroed = shape.page_bytes > small_page_bytes;
-    if (zeroed) VARVE_TRY(write_pages(begin, end, shape.page_bytes));
-    VARVE_TRY(shape.mapped || !zeroed ? file_.mapping->populate({begin}, {end})
-                                      : file_.file->check_space());
+    if (shape.page_bytes > small_page_bytes) VARVE_TRY(write_pages(begin, end, shape.page_bytes));
+    VARVE_TRY(file_.mapping->populate({begin}, {end}));
     if (shape.page_bytes == large_page_bytes) note_large(begin, end);
     ready_.store(end, std::memory_order_release);
     return {};
