@@ -34,7 +34,7 @@ list_store() {
 }
 export VARVE_BROKER=localhost:9092
 says certificate varve topic list --tls
-says certificate list_store
+says "CA cert" list_store
 
 cp server.pem /etc/pki/tls/certs/ca-bundle.crt
 says "HTTP 4" list_store
