@@ -26,11 +26,26 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
   return pointers;
 }
 
+// The portable command's launcher lists, as :NAME:, the variables that it has set for varve alone.
+std::vector<std::string> inherited_variables() {
+  std::vector<std::string> variables;
+  std::string added;
+  for (char* const* one = environ; *one != nullptr; ++one) {
+    const std::string_view entry = *one;
+    if (entry.starts_with("PORTABLE_VARVE_ADDED="))
+      added = entry;
+    else if (!entry.starts_with("VARVE_JOB_"))
+      variables.emplace_back(entry);
+  }
+  std::erase_if(variables, [&added](const std::string& entry) {
+    return added.find(fmt::format(":{}:", entry.substr(0, entry.find('=')))) != std::string::npos;
+  });
+  return variables;
+}
+
 // Returns an errno.
 int spawn_job(JobProcess& job, int input, pid_t& process) {
-  std::vector<std::string> variables;
-  for (char* const* one = environ; *one != nullptr; ++one)
-    if (!std::string_view(*one).starts_with("VARVE_JOB_")) variables.emplace_back(*one);
+  std::vector<std::string> variables = inherited_variables();
   for (const auto& [name, value] : job.variables)
     variables.push_back(fmt::format("{}={}", name, value));
   posix_spawn_file_actions_t actions;

@@ -43,5 +43,11 @@ echo paid | varve produce orders --tls
 says paid varve consume orders --group billing --tls
 says healthy varve health --tls
 
+# A job gets the user's variables, and none of the launcher's.
+varve queue create jobs --tls
+echo one | varve produce jobs --tls
+says "SASL_PATH=own" env SASL_PATH=own varve queue work jobs --tls -- env
+if grep -E 'SSL_CERT_FILE|PORTABLE' output; then fail "the job got the launcher's variables"; fi
+
 cp -L /bin/varve copied
 says "link to its bin/varve" ./copied --version
