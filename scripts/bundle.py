@@ -14,7 +14,7 @@ COMMON_LICENCES = Path("/usr/share/common-licenses")
 SOURCES_HEADING = """\
 The bundled libraries are Debian's builds. This folder has the copyright file of each package, and
 in common-licenses the texts to which those files refer. Debian publishes the sources; on Debian,
-`apt-get source SOURCE=VERSION` downloads them.
+`apt-get source SOURCE=VERSION` downloads them. snapshot.debian.org keeps superseded versions.
 
 PACKAGE SOURCE=VERSION
 """

@@ -34,7 +34,9 @@ jobs:
         with:
           name: dist
           path: dist
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "varve ${GITHUB_REF_NAME#v}" dist/*
+      - run: |
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "varve ${GITHUB_REF_NAME#v}" \
+            --notes "The .deb files are for Debian 12. On other systems, use the portable command." dist/*
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
