@@ -3,6 +3,7 @@
 #include "stream/backup/backup_messages.hpp"
 #include "stream/disk_suite.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/faulty_storage.hpp"
 
 namespace varve::stream {
 namespace {
@@ -11,17 +12,27 @@ namespace {
 struct SharedDevice final : Volume {
   std::string describe() const override { return "shared"; }
   Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
-    return inner->open(folder, create);
+    auto opened = inner->open(folder, create);
+    if (!opened || !folder.starts_with("_backup")) return opened;
+    if (delays_backups) {
+      ++delayed;
+      delays_backups.wait(true);
+    }
+    return has_links ? *opened : std::make_shared<FaultyStorage>(*opened);
   }
   Result<void> remove(std::string_view folder) override { return inner->remove(folder); }
   std::optional<std::uint64_t> used_bytes() const override { return inner->used_bytes(); }
   std::optional<std::filesystem::space_info> disk_space() const override {
-    const std::uint64_t left = filled ? 0 : 2 * suite::disk_limit - used_bytes().value();
+    const std::uint64_t left =
+        std::min(left_max.load(), 2 * suite::disk_limit - used_bytes().value());
     return std::filesystem::space_info{2 * suite::disk_limit, left, left};
   }
 
   std::shared_ptr<Volume> inner = make_memory_volume();
-  std::atomic<bool> filled{false};
+  std::atomic<std::uint64_t> left_max{UINT64_MAX};
+  bool has_links = true;
+  std::atomic<bool> delays_backups{false};  // opening the folder of their temporary files
+  std::atomic<int> delayed{0};
 };
 
 struct LocalDisk final : suite::DiskRig {
@@ -111,6 +122,75 @@ TEST_CASE("disk: a backup yields to retention before the disk is full", "[stream
   CHECK(rig.findings("backup-yielded") == 0);
 }
 
+TEST_CASE("disk: a backup of a compacted topic yields before it has sealed a segment",
+          "[stream][disk]") {
+  const auto device = std::make_shared<SharedDevice>();
+  LocalDisk rig({}, device);
+  const bool deletes = GENERATE(true, false);
+  rig.create("t", 1, {{"cleanup.policy", deletes ? "compact,delete" : "compact"}});
+  rig.write_mib(1);
+  REQUIRE(rig.back_up(BackupAction::hold, "t") == Errc::none);
+  device->left_max = deletes ? 12u << 20 : 0;  // the reserve is 8 MiB
+  CHECK(comes_true([&] { return rig.findings("backup-yielded") == 1; }));
+  CHECK(rig.events("disk_full") == (deletes ? 0 : 1));
+}
+
+TEST_CASE("disk: a backup's copy is listed with the bytes that no partition shares",
+          "[stream][disk]") {
+  const auto device = std::make_shared<SharedDevice>();
+  device->has_links = GENERATE(true, false);
+  LocalDisk rig({}, device);
+  rig.create("t", 1, {{"segment.bytes", "1048576"}});
+  rig.write_mib(5);
+  CHECK(rig.held(HoldKind::backup_copy).bytes == 0);
+  REQUIRE(rig.back_up(BackupAction::prepare, "t") == Errc::none);
+  const Hold hold = rig.held(HoldKind::backup_copy);
+  CHECK(hold.owner.starts_with("backup "));
+  CHECK(hold.topic == "t");
+  CHECK(hold.age.has_value());
+  CHECK(hold.bytes > (device->has_links ? 200'000 : 5'000'000));
+  CHECK(hold.bytes < (device->has_links ? 1'500'000 : 6'000'000));
+
+  REQUIRE(rig.ask(DeleteRecords{{"t", 0}, -1}).status.ok());
+  CHECK(comes_true([&] { return rig.held(HoldKind::backup_copy).bytes > 5'000'000; }));
+  REQUIRE(rig.back_up(BackupAction::release, "t") == Errc::none);
+  CHECK(rig.held(HoldKind::backup_copy).bytes == 0);
+}
+
+TEST_CASE("disk: a backup waits if its copy would take the producers' space", "[stream][disk]") {
+  const auto device = std::make_shared<SharedDevice>();
+  device->has_links = GENERATE(true, false);
+  LocalDisk rig({}, device);
+  rig.create("t", 1, {{"segment.bytes", "1048576"}});
+  rig.write_mib(22);
+  CHECK(rig.back_up(BackupAction::prepare, "t") ==
+        (device->has_links ? Errc::none : Errc::request_timed_out));
+  CHECK(rig.held(HoldKind::backup_copy).bytes < 1'500'000);
+}
+
+TEST_CASE("disk: callers share one listing of the holds, and syncs go on", "[stream][disk]") {
+  constexpr int callers = 40;
+  const auto device = std::make_shared<SharedDevice>();
+  std::atomic<int> answered{0};
+  LocalDisk rig({}, device);
+  rig.create();
+  rig.write_mib(1);
+  REQUIRE(rig.back_up(BackupAction::prepare, "t") == Errc::none);
+  device->delays_backups = true;
+  for (int i = 0; i < callers; ++i) {
+    rig.service().direct().describe_disk([&](const DiskReport&) { ++answered; });
+    CHECK(comes_true([&] { return device->delayed > 0; }));
+  }
+  std::atomic<bool> is_synced{false};
+  rig.service().direct().produce(make_produce_request({"t", 0}, rig.quarter_mib, Ack::disk),
+                                 [&](const ProduceResult&) { is_synced = true; });
+  CHECK(comes_true([&] { return is_synced.load(); }));
+  CHECK(device->delayed == 1);
+  device->delays_backups = false;
+  device->delays_backups.notify_all();
+  REQUIRE(comes_true([&] { return answered == callers && is_synced; }));
+}
+
 TEST_CASE("disk: an open transaction is listed, and never yields", "[stream][disk]") {
   LocalDisk rig(suite::evicting_disk);
   rig.create();
@@ -139,7 +219,14 @@ TEST_CASE("disk: a deletion under a backup's hold is durable, and frees space la
   CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
   CHECK(rig.held(HoldKind::retention).bytes > 4'000'000);
   SECTION("the backup ends") { REQUIRE(rig.back_up(BackupAction::release, "t") == Errc::none); }
-  SECTION("the broker restarts") { rig.restart({}); }
+  SECTION("the broker restarts") {
+    const Uuid id = rig.service().catalog().topic("t")->id;
+    rig.broker.reset();
+    const auto folder = rig.volumes[0]->open(Partition::folder_name({"t", 0}, id), false).value();
+    // Release 0.3 knows only the log's own start.
+    CHECK(Log::open(folder, {.access = Access::read_only}).value().start_offset() == Offset{15});
+    rig.restart({});
+  }
   CHECK(rig.offset(ListOffset::earliest).offset == 15);
   CHECK(rig.held(HoldKind::retention).bytes < 2'000'000);
 }
@@ -213,10 +300,10 @@ TEST_CASE("disk: another program that fills the volume costs no records", "[stre
   rig.create();
   rig.write_mib(2);
   REQUIRE(device->open("_reserve", false));
-  device->filled = true;
+  device->left_max = 0;
   REQUIRE(comes_true([&] { return !device->open("_reserve", false); }));
   CHECK(rig.offer(rig.quarter_mib).message.find("disk.reserve_bytes") != std::string::npos);
-  device->filled = false;
+  device->left_max = UINT64_MAX;
   rig.write_mib(1);
   CHECK(rig.read().size() == 12);
 }

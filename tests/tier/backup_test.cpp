@@ -207,6 +207,22 @@ TEST_CASE("backup: it keeps its cut if records leave the disk for the archive", 
   CHECK(attempts.size() == 1);
 }
 
+TEST_CASE("backup: the copy of an archived segment is listed while it is downloaded", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create();
+  site.write("first", 60);
+  site.await_trimmed();
+  ArchiveBackup backup{site};
+  std::int64_t listed = 0;
+  backup.before = [&](const stream::BackupStep& step) {
+    if (step.action == stream::BackupAction::read && listed == 0 && backup.objects == 1)
+      listed = site.held(1, stream::HoldKind::backup_copy);
+  };
+  backup.take("backup");
+  CHECK(listed > 10'000);
+  CHECK(comes_true([&] { return site.held(1, stream::HoldKind::backup_copy) == 0; }));
+}
+
 TEST_CASE("backup: nothing is held while the archive is read", "[tier]") {
   Site site(1);
   site.create();

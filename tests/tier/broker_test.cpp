@@ -53,7 +53,10 @@ struct TieredBroker {
     options.environment = clock;
     options.topic_defaults = defaults;
     options.expiration_interval = std::chrono::milliseconds(20);
-    options.tier = {.store = store, .restore = restore, .interval = std::chrono::milliseconds(10)};
+    options.tier = {.store = store,
+                    .restore = restore,
+                    .interval = std::chrono::milliseconds(10),
+                    .force_restore = restore};  // so that no attempt has to watch the store
     return stream::Broker::open(volume, options).and_then([&](stream::Broker opened) {
       broker.emplace(std::move(opened));
       return Result<void>();
@@ -325,7 +328,6 @@ TEST_CASE("tiered topic: a broker is rebuilt from the store, which has one owner
   rig.broker.reset();
   const auto old_volume = std::exchange(rig.volume, stream::make_memory_volume());
   CHECK(error_of(rig.open()).context().find("--tier-restore") != std::string::npos);
-  rig.store->remove("alive", {}).value();  // as with release 0.3; no attempt has to watch it
   // Each attempt gets one request further.
   for (int allowed = 0; !rig.broker; ++allowed) {
     rig.store->before([left = std::make_shared<std::atomic<int>>(allowed)](auto, auto) {

@@ -1,4 +1,6 @@
 // A restored copy and the store of its original.
+#include <future>
+
 #include "cluster/golden_samples.hpp"
 #include "site.hpp"
 #include "stream/api/service.hpp"
@@ -14,6 +16,73 @@ std::string await_claim_id(Site& site) {
   }));
   return site.broker().store_claim_id();
 }
+
+std::optional<stream::SignOfLife> sign_in(tier::ObjectStore& store) {
+  return stream::SignOfLife::read(store, {}).value();
+}
+
+Result<stream::Broker> rebuild_from(const std::shared_ptr<HookedStore>& store, bool force = false) {
+  stream::BrokerOptions options;
+  options.tier = {.store = store, .restore = true, .interval = 10ms, .force_restore = force};
+  return stream::Broker::open(stream::make_memory_volume(), options);
+}
+
+// A single broker, and a copy of it that has not claimed its store. Both are running.
+struct Rehearsal {
+  Rehearsal() {
+    original.stop_claiming();
+    original.create();
+    original.back_up("copy");
+    original.start();
+    REQUIRE(comes_true([&] { return sign_in(*original.store).has_value(); }));
+    copy.stop_claiming();
+    copy.nodes.node(1).broker_options.tier.store = original.store;
+    Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
+    copy.start();
+    id = await_claim_id(copy);
+  }
+  std::string advice() { return copy.findings(1, "store-unclaimed").at(0).remedy; }
+  bool is_advised() { return advice().find("claim") != std::string::npos; }
+
+  Site original{1};
+  Site copy{1};
+  std::string id;
+};
+
+// Its second write of a sign of life hangs until it is cancelled.
+struct HangingStore final : tier::ObjectStore {
+  std::string describe() const override { return inner.describe(); }
+  Result<void> put(std::string_view key, const tier::Body& body,
+                   const std::stop_token& stop) override {
+    const int number = key == stream::SignOfLife::key ? ++writes : 0;
+    if (number == 2) {
+      reads = 0;
+      std::promise<void> cancelled;
+      const std::stop_callback on_stop(stop, [&] { cancelled.set_value(); });
+      cancelled.get_future().wait();
+      return Errc::timed_out;
+    }
+    if (number == 3) turns_until_next = reads.load();
+    return inner.put(key, body, stop);
+  }
+  Result<std::uint64_t> get(std::string_view key, const tier::Sink& sink,
+                            const std::stop_token& stop) override {
+    if (key == stream::SignOfLife::key) ++reads;
+    return inner.get(key, sink, stop);
+  }
+  Result<std::vector<tier::ObjectInfo>> list(std::string_view prefix,
+                                             const std::stop_token& stop) override {
+    return inner.list(prefix, stop);
+  }
+  Result<void> remove(std::string_view key, const std::stop_token& stop) override {
+    return inner.remove(key, stop);
+  }
+
+  HookedStore inner;
+  std::atomic<int> writes{0};
+  std::atomic<int> reads{0};
+  std::atomic<int> turns_until_next{0};
+};
 
 TEST_CASE("claim: a rehearsal reads the original's objects, and changes none", "[tier]") {
   Site site(GENERATE(1, 3));
@@ -93,43 +162,89 @@ TEST_CASE("claim: the original only reads once its copy has the store", "[tier]"
 }
 
 TEST_CASE("claim: it is refused, and not advised, until the original has stopped", "[tier]") {
-  Site original(1);
-  original.create();
-  original.back_up("copy");
-  original.start();
-  REQUIRE(comes_true([&] { return original.store->get_text("alive", 100).has_value(); }));
-  Site copy(1);
-  copy.stop_claiming();
-  copy.nodes.node(1).broker_options.tier.store = original.store;
-  Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
-  copy.start();
-  const std::string id = await_claim_id(copy);
-  const auto is_advised = [&] {
-    return copy.findings(1, "store-unclaimed").at(0).remedy.find(id) != std::string::npos;
-  };
-  CHECK(error_of(stream::claim_store(*original.store, id)) == Errc::locked);
-  stream::BrokerOptions rebuilding;
-  rebuilding.tier = {.store = original.store, .restore = true};
-  CHECK(error_of(stream::Broker::open(stream::make_memory_volume(), rebuilding)) == Errc::locked);
-  CHECK(stream::check_forced_claim(*original.store, id).has_value());
-  CHECK_FALSE(is_advised());
-  CHECK(copy.broker().store_claim_id() == id);
+  Rehearsal rig;
+  const auto& store = rig.original.store;
+  CHECK(error_of(stream::claim_store(*store, rig.id)) == Errc::locked);
+  CHECK(error_of(rebuild_from(store)) == Errc::locked);
+  CHECK(stream::check_forced_claim(*store, rig.id).has_value());
+  CHECK_FALSE(rig.is_advised());
+  CHECK(rig.copy.broker().store_claim_id() == rig.id);
 
-  original.stop();
-  stream::check_claim(*original.store, id).value();
-  CHECK(comes_true(is_advised));
-  original.store->remove("alive", {}).value();  // release 0.3 does not show whether it runs
-  CHECK(comes_true([&] { return !is_advised(); }));
-  stream::force_claim(*original.store, id).value();
-  CHECK(comes_true([&] { return copy.findings(1, "store-unclaimed").empty(); }));
+  rig.original.stop();
+  stream::check_claim(*store, rig.id).value();
+  CHECK(comes_true([&] { return rig.advice().find(rig.id) != std::string::npos; }));
+  stream::force_claim(*store, rig.id).value();
+  CHECK(comes_true([&] { return rig.copy.findings(1, "store-unclaimed").empty(); }));
+}
+
+TEST_CASE("claim: it is not advised, but works, if the owner shows no sign", "[tier]") {
+  Rehearsal rig;
+  const auto& store = rig.original.store;
+  rig.original.stop();
+  SECTION("it has gone back to release 0.3, whose start deletes this object") {
+    store->remove("probe", {}).value();
+  }
+  SECTION("the sign is that of an earlier owner") {
+    stream::force_claim(*store, rig.id.substr(0, 16) + std::string(16, '3')).value();
+  }
+  CHECK(comes_true([&] { return rig.advice().find("before 0.4") != std::string::npos; }));
+  CHECK_FALSE(rig.is_advised());
+  stream::claim_store(*store, rig.id).value();
+  CHECK(comes_true([&] { return rig.copy.findings(1, "store-unclaimed").empty(); }));
+}
+
+TEST_CASE("claim: a cluster that may have nodes of release 0.3 shows no sign", "[tier]") {
+  Site site(3, Site::Level::second);
+  site.stop();
+  site.store->remove(stream::SignOfLife::key, {}).value();
+  site.create();
+  site.write("some", 40);
+  site.await_archived();
+  CHECK_FALSE(sign_in(*site.store));
+}
+
+TEST_CASE("claim: a node that leaves the sign alone still checks its permissions", "[tier]") {
+  Site site(3);
+  site.create();
+  REQUIRE(comes_true([&] { return sign_in(*site.store).has_value(); }));
+  site.nodes.stop(3);
+  site.store->before([](std::string_view operation, std::string_view) -> Result<void> {
+    if (operation != "remove") return {};
+    return Error(std::make_error_code(std::errc::permission_denied), "AccessDenied");
+  });
+  site.start();
+  CHECK(comes_true([&] { return site.nodes.node(3).events->count("tier_unreachable") == 1; }));
+}
+
+TEST_CASE("claim: a write of the sign that hangs is cancelled, and repeated at once", "[tier]") {
+  const auto store = std::make_shared<HangingStore>();
+  stream::BrokerOptions options;
+  options.tier = {.store = store, .interval = 10ms};
+  const stream::Broker broker = stream::Broker::open(stream::make_memory_volume(), options).value();
+  REQUIRE(comes_true([&] { return store->turns_until_next > 0; }));
+  CHECK(store->turns_until_next == 1);
+}
+
+TEST_CASE("claim: an owner that a forced rebuild has displaced stops its sign", "[tier]") {
+  Site site(1);
+  site.create();
+  REQUIRE(comes_true([&] { return sign_in(*site.store).has_value(); }));
+  const stream::Uuid displaced = sign_in(*site.store).value().owner;
+  {
+    const stream::Broker rebuilt = rebuild_from(site.store, true).value();
+    REQUIRE(comes_true([&] {
+      return site.events("tier_failed") > 0 && sign_in(*site.store).value().owner != displaced;
+    }));
+  }
+  CHECK(rebuild_from(site.store).has_value());
 }
 
 TEST_CASE("claim: the sign of life keeps its encoding", "[tier]") {
   HookedStore store;
-  const stream::SignOfLife sign{7, 10s};
+  const stream::SignOfLife sign{{1, 2, 3}, 7, 10s};
   sign.write(store, {}).value();
-  cluster::check_golden({{"alive", store.get_text("alive", 100).value()}}, "sign_of_life_v1.txt");
-  CHECK(stream::SignOfLife::read(store, {}).value() == sign);
+  cluster::check_golden({{"probe", store.get_text("probe", 100).value()}}, "sign_of_life_v1.txt");
+  CHECK(sign_in(store) == sign);
 }
 
 TEST_CASE("claim: a wrong ID or store is refused", "[tier]") {

@@ -92,7 +92,9 @@ class Site {
   void start() {
     if (!is_single()) return nodes.start(ids());
     cluster::TestCluster::Node& only = nodes.node(1);
-    only.broker.emplace(stream::Broker::open(only.directory, only.broker_options).value());
+    only.broker.emplace((only.volume ? stream::Broker::open(only.volume, only.broker_options)
+                                     : stream::Broker::open(only.directory, only.broker_options))
+                            .value());
   }
   void stop() {
     for (const std::int32_t id : ids())

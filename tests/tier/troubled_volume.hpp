@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -36,6 +37,15 @@ class TroubledVolume final : public stream::Volume {
   // The next change of a log's named pins takes that long.
   void delay_pins(std::chrono::milliseconds delay) { pins_delay_ = delay; }
 
+  void set_space(std::uint64_t capacity, std::uint64_t available) {
+    const std::lock_guard lock(mutex_);
+    space_ = {capacity, available, available};
+  }
+  std::optional<std::filesystem::space_info> disk_space() const override {
+    const std::lock_guard lock(mutex_);
+    return space_;
+  }
+
   std::string describe() const override { return inner_->describe(); }
   Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
     VARVE_TRY_ASSIGN(auto folder, inner_->open(name, create));
@@ -66,7 +76,8 @@ class TroubledVolume final : public stream::Volume {
   const std::shared_ptr<stream::Volume> inner_;
   const std::string prefix_;
   std::atomic<std::chrono::milliseconds> pins_delay_{};
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
+  std::optional<std::filesystem::space_info> space_;
   std::vector<std::shared_ptr<FaultyStorage>> folders_;
   bool failing_ = false;
 };

@@ -22,7 +22,8 @@ struct TierOptions {
   std::shared_ptr<tier::ObjectStore> store{};
 
   // Rebuild the topics of a lost broker from the store, and take the store over. The directory must
-  // have no topics. No effect once the broker owns the store.
+  // have no topics. No effect once the broker owns the store. Broker::open() first checks that the
+  // owner has stopped, as claim_store() does, and otherwise fails with varve::Errc::locked.
   bool restore = false;
 
   // Disk space in the broker's directory for downloaded segments. Allow three segments for each
@@ -34,6 +35,9 @@ struct TierOptions {
 
   // How often the broker looks for segments to upload or expire. Failed work waits five times this.
   std::chrono::milliseconds interval = std::chrono::seconds(1);
+
+  // With `restore`: skip the check that the owner has stopped, as force_claim() does.
+  bool force_restore = false;
 };
 
 // Whether claim_store() takes a store that no broker has used. Archived records cannot be read there.

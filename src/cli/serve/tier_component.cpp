@@ -24,6 +24,9 @@ class TierComponent final : public Component {
     settings.add_bool("tier.restore", options_.restore)
         .add_flag("--tier-restore", "",
                   "Rebuild a lost broker's topics from --tier into an empty DIR");
+    settings.add_bool("tier.force_restore", options_.force_restore)
+        .add_flag("--tier-force-restore", "",
+                  "With --tier-restore: do not check that the store's owner has stopped");
     settings.add_text("tier.endpoint", store_.endpoint);
     settings.add_text("tier.region", store_.region);
     settings.add_text("tier.account", store_.account);
@@ -45,6 +48,8 @@ class TierComponent final : public Component {
   Result<void> prepare(stream::BrokerOptions& options) override {
     if (url_.empty() && options_.restore)
       return Error(Errc::invalid_argument, "--tier-restore needs --tier URL");
+    if (options_.force_restore && !options_.restore)
+      return Error(Errc::invalid_argument, "--tier-force-restore needs --tier-restore");
     if (url_.empty()) return {};
     store_.create = !options_.restore;
     auto store = tier::open_store(url_, store_);

@@ -23,6 +23,7 @@ enum class HoldKind : std::uint8_t {
   backup,
   retired_copy,
   quarantined_copy,
+  backup_copy,  // a backup's temporary files, without the hard links among them
 };
 
 struct HoldRule {
@@ -31,7 +32,7 @@ struct HoldRule {
   std::string_view remedy;
 };
 
-inline constexpr std::array<HoldRule, 8> hold_rules{{
+inline constexpr std::array<HoldRule, 9> hold_rules{{
     {"retention", "the topic's retention", "lower its retention, or run 'varve topic trim'"},
     {"archived", "local retention, or low space", "lower the topic's local retention"},
     {"pending-upload", "the topic's retention", "repair the object store; see 'varve health'"},
@@ -41,6 +42,7 @@ inline constexpr std::array<HoldRule, 8> hold_rules{{
     {"retired-copy", "until its records are found elsewhere",
      "repair the object store, or start the partition's leader"},
     {"quarantined-copy", "until you delete it", "save the records that you need, and delete it"},
+    {"backup-copy", "its download, or the backup's end", "wait for the backup, or stop it"},
 }};
 
 constexpr const HoldRule& rule_of(HoldKind kind) {

@@ -283,6 +283,7 @@ Result<BackupAnswer> BackupServer::prepare_table(const BackupStep& step) {
   lock.unlock();
   if (!tables->contains(step.name)) return malformed_backup_message().error();
   return log.prepare(step, [&](const auto& to) -> Result<void> {
+    note_copy(step);
     if (step.deleted.empty()) return write_table(context_, tables->at(step.name), to);
     VARVE_TRY_ASSIGN(Store::Changes entries, ports_.metadata());
     if (erase_topics(entries, step.deleted) != 0)
@@ -300,9 +301,9 @@ Result<BackupAnswer> BackupServer::prepare_partition(const BackupStep& step,
     std::int64_t deleting = hold_of_cut(step, partition).value_or(BackupHold()).deleting_below;
     if (step.name == backup_may_be_archived && view.archive && view.start <= step.partition.start)
       deleting = std::max(deleting, step.partition.end - 1);
-    // Sealed segments become hard links.
-    const auto segments = view.log ? view.log->core().segments() : std::vector<SegmentInfo>();
-    if (!segments.empty()) VARVE_TRY(check_space_for_copy(context_, segments.back().bytes));
+    VARVE_TRY_ASSIGN(CopyPlan plan, plan_copy(*context_.volume, partition.folder(), view, *to));
+    VARVE_TRY(check_space_for_copy(context_, plan.copied_bytes));
+    note_copy(step, std::move(plan.linked));
     auto written = write_partition(context_, view, step.partition, deleting, to);
     // Without the hold, records after the cut may have replaced earlier ones.
     const bool has_grown = view.log && view.log->end_offset() != step.partition.end;
@@ -330,6 +331,7 @@ Result<BackupAnswer> BackupServer::prepare_archived(const BackupStep& step,
   for_object.name = part->key;
   auto answer = prepare(for_object, [&](const auto& to) -> Result<void> {
     VARVE_TRY(check_space_for_copy(context_, part->log->core().metrics().bytes));
+    note_copy(step);
     return write_archived(context_, view, step.partition, part->log->core(), to);
   });
   if (answer) answer->chunk = part->key;
@@ -345,6 +347,12 @@ Result<BackupAnswer> BackupServer::prepare(const BackupStep& step,
   PreparedLog& log = *session->log;
   lock.unlock();
   return log.prepare(step, write);
+}
+
+void BackupServer::note_copy(const BackupStep& step, LinkedSegments linked) {
+  const std::lock_guard lock(mutex_);
+  if (Session* const session = find(step))
+    session->copy = {step.partition.id.topic, std::move(linked)};
 }
 
 Result<BackupAnswer> BackupServer::read(const BackupStep& step) {

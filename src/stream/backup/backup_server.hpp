@@ -64,11 +64,18 @@ class VARVE_EXPORT BackupServer {
     bool is_valid = false;  // the pause lasted until `resume`
     std::shared_ptr<const BackupTables> tables{};
   };
+  // What the session's log was last filled with.
+  struct Copy {
+    std::string topic{};  // empty for a table
+    LinkedSegments linked{};
+    Clock::time_point since = Clock::now();
+  };
   struct Session {
     PreparedLog* log = nullptr;  // used on `disk_`
     Clock::time_point expires{};
     std::map<TopicPartition, Lease> leases{};
     TopicPartition prepared{};  // whose records `log` has
+    Copy copy{};
     bool has_yielded = false;
     std::optional<Cut> cut{};  // on the coordinator, from `begin` to `release`
   };
@@ -102,6 +109,7 @@ class VARVE_EXPORT BackupServer {
   Result<BackupAnswer> prepare_archived(const BackupStep& step, const PartitionView& view,
                                         const Result<ArchivedPart>& part);
   Result<BackupAnswer> prepare(const BackupStep& step, const PreparedLog::Write& write);
+  void note_copy(const BackupStep& step, LinkedSegments linked = {});
   Result<BackupAnswer> read(const BackupStep& step);
   Result<BackupAnswer> release(const BackupStep& step);
   void expire();

@@ -13,21 +13,29 @@ void BackupServer::list_holds(Holds& all) {
   std::unique_lock lock(mutex_);
   const std::map<std::uint64_t, Session> sessions = sessions_;
   lock.unlock();
+  const auto age_of = [](Clock::time_point since) {
+    return std::chrono::floor<Millis>(Clock::now() - since);
+  };
   for (const auto& [backup, session] : sessions) {
+    const std::string owner = fmt::format("backup {:016x}", backup);
+    const auto give_way = [this, number = backup](const TopicPartition& id) {
+      return [this, number, id](std::int64_t) {
+        yield(number, id);
+        return std::int64_t{0};  // retention decides what goes
+      };
+    };
     for (const auto& [id, lease] : session.leases) {
       const auto partition = lease.partition.lock();
       const auto log = partition ? partition->replica_view().log : nullptr;
       const auto hold = log ? partition->holds().find_backup(backup) : std::nullopt;
-      if (!hold && (!log || session.prepared != id)) continue;
-      const auto give_way = [this, owner = backup, of = id](std::int64_t) {
-        yield(owner, of);
-        return std::int64_t{0};  // retention decides what goes
-      };
-      all.push_back({HoldKind::backup, fmt::format("backup {:016x}", backup), id.topic,
-                     segment_bytes(log->core().segments(), hold ? hold->offsets.begin : Offset{}),
-                     hold ? std::optional(std::chrono::floor<Millis>(Clock::now() - hold->since))
-                          : std::nullopt,
-                     give_way});
+      if (!hold) continue;
+      all.push_back({HoldKind::backup, owner, id.topic,
+                     segment_bytes(log->core().segments(), hold->offsets.begin),
+                     age_of(hold->since), give_way(id)});
+    }
+    if (const std::int64_t size = session.log->own_bytes(session.copy.linked); size > 0) {
+      all.push_back({HoldKind::backup_copy, owner, session.copy.topic, size,
+                     age_of(session.copy.since), give_way(session.prepared)});
     }
   }
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -30,6 +31,31 @@ Result<void> trim_to_cut(const Context& context, const BackupPartition& wanted, 
 }
 
 }  // namespace
+
+Result<CopyPlan> plan_copy(Volume& volume, const std::string& folder, const PartitionView& view,
+                           StorageBackend& to) {
+  const auto segments = view.log ? view.log->core().segments() : std::vector<SegmentInfo>();
+  // A replica may still rewrite a sealed segment that reaches its high watermark.
+  const auto is_final = [&](const SegmentInfo& one) {
+    return one.sealed && (!view.replicated || one.offsets.end < as_offset(view.high_watermark));
+  };
+  bool can_link = false;
+  if (const auto last = std::find_if(segments.rbegin(), segments.rend(), is_final);
+      last != segments.rend()) {
+    VARVE_TRY_ASSIGN(const auto from, volume.open(folder, false));
+    const auto shared = from->share(last->file, to);
+    if (shared) VARVE_TRY(to.remove(last->file));
+    can_link = shared || detail::is_missing(shared.error());  // retention was faster
+  }
+  CopyPlan plan{{folder}};
+  for (const SegmentInfo& one : segments) {
+    if (can_link && is_final(one))
+      plan.linked.files.insert(one.file);
+    else
+      plan.copied_bytes += one.bytes;
+  }
+  return plan;
+}
 
 Result<void> write_partition(const Context& context, const PartitionView& view,
                              const BackupPartition& wanted, std::int64_t deleting_below,

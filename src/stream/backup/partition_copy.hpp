@@ -4,12 +4,23 @@
 #include <memory>
 
 #include "stream/backup/backup_messages.hpp"
+#include "stream/backup/prepared_log.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
 
 // As tier::default_pin_name, which a build without that module lacks.
 inline constexpr std::string_view archive_pin = "varve.archive";
+
+// What write_partition() is going to link and to copy.
+struct CopyPlan {
+  LinkedSegments linked{};
+  std::uint64_t copied_bytes = 0;
+};
+
+// Tries a hard link from the partition's `folder` to `to`, and removes it again. Blocks.
+Result<CopyPlan> plan_copy(Volume& volume, const std::string& folder, const PartitionView& view,
+                           StorageBackend& to);
 
 // Makes `to` a closed, unreplicated log with the offsets of `wanted`. Those below `deleting_below`
 // may be missing. Blocks. Errors: backup_state_lost if others are, or those of Log::snapshot().

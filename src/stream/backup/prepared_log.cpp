@@ -51,6 +51,25 @@ Result<BackupAnswer> PreparedLog::read(const BackupStep& step) const {
   return answer;
 }
 
+// A link takes space of its own once the partition has deleted the segment, or compacted it.
+std::int64_t PreparedLog::own_bytes(const LinkedSegments& linked) const {
+  const auto storage = volume_.open(folder_, false).value_or(nullptr);
+  if (!storage) return 0;
+  const auto source =
+      linked.files.empty() ? nullptr : volume_.open(linked.folder, false).value_or(nullptr);
+  const auto size_in = [](const StorageBackend& folder, const std::string& name) {
+    return folder.stat(name).value_or(FileStatus()).size;
+  };
+  std::uint64_t total = 0;
+  for (const FileEntry& file : storage->list().value_or(std::vector<FileEntry>())) {
+    const std::uint64_t size = size_in(*storage, file.name);
+    const std::string segment = file.name.substr(0, file.name.find('.')) + ".log";  // of an index
+    if (!source || !linked.files.contains(segment) || size_in(*source, file.name) != size)
+      total += size;
+  }
+  return static_cast<std::int64_t>(total);
+}
+
 void PreparedLog::clear() {
   step_.clear();
   listing_ = {};

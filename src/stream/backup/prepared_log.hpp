@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,12 @@
 #include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
+
+// The segments of a prepared log that are hard links to those of a partition.
+struct LinkedSegments {
+  std::string folder{};  // of the partition
+  std::set<std::string> files{};
+};
 
 // One thread at a time. All members block.
 class PreparedLog {
@@ -24,6 +31,9 @@ class PreparedLog {
   Result<BackupAnswer> read(const BackupStep& step) const;
   // After a failure, the next call or the next start deletes the folder.
   void clear();
+
+  // The space that clear() would free now; 0 after an error. Any thread, also during prepare().
+  std::int64_t own_bytes(const LinkedSegments& linked) const;
 
  private:
   Result<void> fill(const Write& write);

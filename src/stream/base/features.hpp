@@ -20,6 +20,7 @@ enum class Feature : std::uint32_t {
   recovery_counts = 2,     // the coordinator counts forced recoveries, and rewinds groups
   offset_expiry = 2,       // a stored offset may have its own expiry time
   archive_histories = 2,   // an archive has forks and fingerprints
+  signs_of_life = 4,       // with an earlier node, a cluster could run on while its sign is stale
   backups = 2,             // the steps of a backup go to leaders and the coordinator
   backup_deltas = 3,       // a backup asks for digests, outlines and archived records
   journal = 4,             // after a crash, earlier releases could not read the journal's ring

@@ -16,8 +16,12 @@ namespace {
 
 constexpr Check disk_held{"disk-held", Severity::warning};
 
+bool is_of_backup(const Hold& hold) {
+  return hold.kind == HoldKind::backup || hold.kind == HoldKind::backup_copy;
+}
+
 // The holds that keep at least `bytes_min` although no retention asks for that, and cannot yield.
-Findings findings_of_holds(const Holds& holds, std::int64_t bytes_min) {
+Findings findings_of_holds(const Holds& holds, std::int64_t bytes_min, const DiskBudget& budget) {
   constexpr std::size_t findings_max = 10;
   Findings all;
   for (const Hold& hold : merge_holds(holds)) {
@@ -25,12 +29,14 @@ Findings findings_of_holds(const Holds& holds, std::int64_t bytes_min) {
     if (hold.kind == HoldKind::retention || hold.kind == HoldKind::archived ||
         hold.kind == HoldKind::backup)
       continue;
+    // DiskLimits::bytes_max does not count these.
+    if (hold.kind == HoldKind::backup_copy && !budget.is_limited_by_volume()) continue;
     const HoldRule& rule = rule_of(hold.kind);
     all.emplace_back(
         disk_held,
-        fmt::format("disk space is low, and a hold of the kind {}{} keeps {} bytes of topic '{}'",
-                    rule.name, hold.owner.empty() ? "" : " (" + hold.owner + ")", hold.bytes,
-                    hold.topic),
+        fmt::format("disk space is low, and a hold of the kind {}{} keeps {} bytes{}", rule.name,
+                    hold.owner.empty() ? "" : " (" + hold.owner + ")", hold.bytes,
+                    hold.topic.empty() ? "" : " of topic '" + hold.topic + "'"),
         std::string(rule.remedy), FindingScope{.topic = hold.topic});
   }
   return all;
@@ -124,7 +130,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
       return std::pair(one.kind == HoldKind::retired_copy, one.bytes);
     });
     for (const Hold& hold : holds) {
-      if (hold.yield && (hold.kind == HoldKind::backup ? ends_backups : wanted > 0))
+      if (hold.yield && (is_of_backup(hold) ? ends_backups : wanted > 0))
         wanted -= hold.yield(wanted);
     }
   }
@@ -144,7 +150,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
       return finish_pass(true);
     // With evictions the space is always near the headroom, so a backup may use half of that.
     const bool is_low = budget_.available() < (evicts() ? headroom() / 2 : headroom());
-    findings_.set(is_low ? findings_of_holds(holds, headroom() / 2) : Findings());
+    findings_.set(is_low ? findings_of_holds(holds, headroom() / 2, budget_) : Findings());
     if (!is_tight()) return finish_pass(false);
     if (!was_tight) return finish_pass(true);
     make_holds_yield(holds, is_low);

@@ -18,7 +18,7 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr const char* binding_key = "tier/owner";  // in the metadata table
-constexpr const char* probe_object = "probe";
+constexpr const char* owner_probe_object = "owner-probe";
 constexpr std::string_view topic_magic = "VARVETOP";
 constexpr Millis owner_check_interval{60'000};
 constexpr Check store_unclaimed{"store-unclaimed", Severity::warning};
@@ -89,10 +89,19 @@ Uuid Bucket::own_id() const {
 }
 
 // Missing permissions should show at the start, not at the first upload or expiry.
-Result<void> Bucket::probe(const std::stop_token& stop) {
-  VARVE_TRY(store_.put(probe_object, tier::Body(), stop));
-  VARVE_TRY(store_.remove(probe_object, stop));
-  return store_.list(probe_object, stop).and_then([](auto&&) { return Result<void>(); });
+Result<void> Bucket::probe(const std::string& key, const std::stop_token& stop) {
+  VARVE_TRY(store_.put(key, tier::Body(), stop));
+  VARVE_TRY(store_.remove(key, stop));
+  return store_.list(key, stop).and_then([](auto&&) { return Result<void>(); });
+}
+
+// A copy may write only the key of the sign of life, and must leave a sign as it is. So where there
+// is one, the probe waits until this broker is known to be the owner.
+Result<void> Bucket::probe_at_start(const std::stop_token& stop) {
+  const auto sign = SignOfLife::read(store_, stop);
+  if (!sign.has_value() && sign.error() != varve::Errc::unsupported_format) return sign.error();
+  is_probe_due_ = sign.has_value() && sign->has_value();
+  return is_probe_due_ ? Result<void>() : probe(SignOfLife::key, stop);
 }
 
 // A missing bucket is taken for a typing error, unless these settings have worked before.
@@ -113,7 +122,7 @@ Result<void> Bucket::tolerate_failure(const Result<void>& checked, bool has_work
 Result<void> Bucket::check_access(bool is_member) {
   StartDeadline deadline;
   VARVE_TRY(deadline.arm());
-  return tolerate_failure(probe(deadline.token()), is_member);
+  return tolerate_failure(probe_at_start(deadline.token()), is_member);
 }
 
 // The id is committed before the store gets it, so the next controller continues with the same one.
@@ -146,7 +155,9 @@ Result<void> Bucket::open(Table& metadata) {
   // A broker that has nothing in its old store may move to an empty one.
   if (!*owner && !has_worked && !has_tiered_topics(*context_.metadata)) confirmed = false;
   VARVE_TRY(confirmed ? check_same(*owner) : take_over(*owner, metadata));
-  if (const auto probed = probe(confirmed ? deadline.token() : std::stop_token()); !probed)
+  const std::stop_token stop = confirmed ? deadline.token() : std::stop_token();
+  const bool owns = !confirmed || (*owner && (*owner)->id == own_id());
+  if (const auto probed = owns ? probe(owner_probe_object, stop) : probe_at_start(stop); !probed)
     return confirmed ? tolerate_failure(probed, has_worked) : probed;
   return confirmed && has_worked ? Result<void>() : store_binding(true);
 }
@@ -172,6 +183,7 @@ Result<void> Bucket::check_same(const std::optional<StoreOwner>& owner) const {
 
 Result<std::string> Bucket::check_owner(bool stores_binding) {
   const Uuid id = own_id();
+  if (may_be_displaced_.exchange(false)) check_at_ = {};
   if (Clock::now() < check_at_ && id == checked_id_) return claim_;
   VARVE_TRY_ASSIGN(const auto owner, StoreOwner::read(store_, context_.stop.get_token()));
   VARVE_TRY(check_same(owner));
@@ -182,6 +194,10 @@ Result<std::string> Bucket::check_owner(bool stores_binding) {
     context_.broker.log(LogLevel::info, "tier_claimed", {{"store", store_.describe()}});
   if (owns) {
     findings_.clear();
+    if (std::exchange(is_probe_due_, false))
+      (void)tolerate_failure(probe(owner_probe_object, context_.stop.get_token()), true);
+    const std::lock_guard lock(owned_id_mutex_);
+    owned_id_ = id;
   } else {
     const std::string advice = advise_copy(owner);
     findings_.set(
@@ -203,12 +219,12 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
   const Clock::time_point asked = Clock::now();
   const auto sign = SignOfLife::read(store_, context_.stop.get_token());
   if (sign.has_value() && std::exchange(watched_, *sign) != *sign) watched_since_ = Clock::now();
+  if (sign.has_value() && owner && (!*sign || (*sign)->owner != owner->id)) {
+    return "nothing in a rehearsal; the original may be running, which a release before 0.4 or an "
+           "unfinished upgrade does not show. For a real recovery, see the manual";
+  }
   if (!sign.has_value() || (*sign && asked < watched_since_ + (*sign)->silence()))
     return "nothing in a rehearsal; the original may be running, and needs its store";
-  if (owner && !*sign) {
-    return "nothing in a rehearsal; the original has a release that does not show whether it runs. "
-           "If this copy replaces it, stop it and follow 'Claim the store' in the manual";
-  }
   return fmt::format(
       "the original shows no sign of life; only if this copy replaces it for good, run 'varve "
       "archive claim {} {}{}'",
@@ -217,10 +233,13 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
 
 // One writer is enough, so a node writes only if no other has since it last looked.
 Result<void> Bucket::show_life(const std::stop_token& stop) {
-  const auto found = SignOfLife::read(store_, stop).value_or(std::nullopt);
-  if (found && shown_ && std::exchange(shown_, found) != found) return {};
-  const SignOfLife next{static_cast<std::int64_t>(detail::random_bits(nullptr)),
+  std::unique_lock lock(owned_id_mutex_);
+  const SignOfLife next{owned_id_, static_cast<std::int64_t>(detail::random_bits(nullptr)),
                         SignOfLife::period_for(context_.broker.options.tier.interval)};
+  lock.unlock();
+  const auto found = SignOfLife::read(store_, stop).value_or(std::nullopt);
+  if (found && found->owner != next.owner) may_be_displaced_ = true;
+  if (found && shown_ && std::exchange(shown_, found) != found) return {};
   VARVE_TRY(next.write(store_, stop));
   shown_ = next;
   return {};
@@ -239,14 +258,13 @@ Result<void> Bucket::take_over(const std::optional<StoreOwner>& previous, Table&
   if (!previous && restore)
     return wrong_store(store_.describe() + " holds no broker to rebuild; check the URL");
   const std::int64_t rebuilds = previous ? previous->rebuilds + 1 : 0;
+  if (previous && !context_.broker.options.tier.force_restore) {
+    VARVE_TRY(refuse_running_owner(
+        store_, "a rebuilt broker would delete its records",
+        "Rehearse with a copy of the objects. Otherwise make sure that the owner has stopped; "
+        "--tier-force-restore (TierOptions::force_restore) skips this check"));
+  }
   if (previous) {
-    VARVE_TRY_ASSIGN(const bool is_alive, is_owner_alive(store_));
-    if (is_alive) {
-      return Error(varve::Errc::locked,
-                   fmt::format("the owner of {} is running, and a rebuilt broker would delete its "
-                               "records; stop it first, or rehearse with a copy of the objects",
-                               store_.describe()));
-    }
     VARVE_TRY(restore_topics());
     // A reused producer id could be mistaken for that of an aborted transaction in the archive.
     VARVE_TRY(ProducerIds::start_at(metadata, rebuilds << 40));

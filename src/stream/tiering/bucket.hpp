@@ -2,7 +2,9 @@
 // docs/internals/archive-format.md.
 #pragma once
 
+#include <atomic>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,7 +34,8 @@ class Bucket {
   Result<void> check_access(bool is_member);
 
   // Returns the ID with which to claim the store; empty if this broker owns it. Fails if it is an
-  // unrelated broker's. An owner asks once a minute. `stores_binding`: it may write the metadata.
+  // unrelated broker's. An owner asks once a minute, or after another's sign of life.
+  // `stores_binding`: it may write the metadata.
   Result<std::string> check_owner(bool stores_binding);
 
   // While the broker owns the store, call it once in each SignOfLife::period.
@@ -50,7 +53,8 @@ class Bucket {
 
  private:
   Uuid own_id() const;
-  Result<void> probe(const std::stop_token& stop);
+  Result<void> probe(const std::string& key, const std::stop_token& stop);
+  Result<void> probe_at_start(const std::stop_token& stop);
   Result<void> tolerate_failure(const Result<void>& checked, bool has_worked) const;
   std::string advise_copy(const std::optional<StoreOwner>& owner);
   Result<std::optional<TopicMetadata>> read_topic(const std::string& key);
@@ -75,6 +79,10 @@ class Bucket {
   FindingSlot findings_{context_.broker.findings};
   std::optional<SignOfLife> shown_;  // as show_life() last saw or wrote it
   std::string url_;                  // where the broker last found its data
+  std::mutex owned_id_mutex_;
+  Uuid owned_id_{};                            // for show_life()
+  std::atomic<bool> may_be_displaced_{false};  // show_life() has found the sign of another owner
+  bool is_probe_due_ = false;
   bool joined_ = false;
   bool orphans_reported_ = false;
   Clock::time_point check_at_{};

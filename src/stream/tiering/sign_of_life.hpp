@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <stop_token>
+#include <string_view>
 
 #include "stream/api/common.hpp"
 #include "varve/tier/object_store.hpp"
@@ -13,6 +14,10 @@
 namespace varve::inline v0::stream {
 
 struct VARVE_EXPORT SignOfLife {
+  // Releases before 0.4 overwrite and delete this object at their start. So an owner that goes back
+  // to one of them leaves no stale sign, which would make it look stopped.
+  static constexpr const char* key = "probe";
+
   static constexpr Millis period_min{
       1000};  // Google's store allows one write of an object a second
   static constexpr Millis period_max{60'000};
@@ -20,6 +25,7 @@ struct VARVE_EXPORT SignOfLife {
     return std::clamp(10 * tier_interval, period_min, period_max);
   }
 
+  Uuid owner{};  // StoreOwner::id of its writer; it says nothing about another owner
   std::int64_t nonce = 0;
   Millis period{0};  // at which each node of the owner looks at it
 
@@ -35,7 +41,10 @@ struct VARVE_EXPORT SignOfLife {
   friend bool operator==(const SignOfLife&, const SignOfLife&) = default;
 };
 
-// Whether the sign changes within its silence(). Blocks for that long if it does not.
-Result<bool> is_owner_alive(tier::ObjectStore& store);
+// Fails with varve::Errc::locked, `danger` and `remedy` if the sign changes within its silence(), and
+// otherwise blocks for that long. An owner before 0.4 has no sign. It passes, because the scripts
+// that recover such a store must keep working.
+Result<void> refuse_running_owner(tier::ObjectStore& store, std::string_view danger,
+                                  std::string_view remedy);
 
 }  // namespace varve::inline v0::stream

@@ -114,14 +114,9 @@ Result<StoreOwner> plan_claim(tier::ObjectStore& store, std::string_view claim_i
         store.describe() +
         " belongs to another broker than the one that was restored; check the URL and the ID");
   if (how == Claim::checked && owner && owner->id != *id) {
-    VARVE_TRY_ASSIGN(const bool is_alive, is_owner_alive(store));
-    if (is_alive) {
-      return Error(
-          varve::Errc::locked,
-          "the owner of " + store.describe() +
-              " is running, and a claim would let the copy delete its records. A rehearsal "
-              "needs no claim. Otherwise stop the owner first, or add --force (force_claim)");
-    }
+    VARVE_TRY(refuse_running_owner(store, "a claim would let the copy delete its records",
+                                   "A rehearsal needs no claim. Otherwise make sure that the owner "
+                                   "has stopped; --force (force_claim) skips this check"));
   }
   return StoreOwner{*id, owner ? owner->rebuilds : 0};
 }

@@ -70,7 +70,6 @@ class TierManager final : public Tiering {
     VARVE_TRY(context_.executor.start(options.upload_threads + 2));
     VARVE_TRY(life_.start(1));
     schedule_round(Millis(0));
-    schedule_life(Millis(0));
     schedule_retention();
     return {};
   }
@@ -222,7 +221,8 @@ class TierManager final : public Tiering {
       life_.post([this] {
         if (context_.stop.stop_requested()) return;
         const Millis period = SignOfLife::period_for(context_.broker.options.tier.interval);
-        if (!context_.owns_store) return schedule_life(period / 10);
+        if (!context_.owns_store || !context_.broker.supports(Feature::signs_of_life))
+          return schedule_life(period / 10);
         const Clock::time_point next = Clock::now() + period;
         (void)detail::guarded([&] { show_life(next); });
         schedule_life(std::max(std::chrono::floor<Millis>(next - Clock::now()), Millis(0)));
@@ -270,6 +270,7 @@ class TierManager final : public Tiering {
     if (!checked) return checked.error();
     const std::string& claim = *checked;
     context_.owns_store = claim.empty();
+    if (claim.empty() && !std::exchange(shows_life_, true)) schedule_life(Millis(0));
     {
       const std::lock_guard lock(mutex_);
       claim_id_ = claim;
@@ -400,6 +401,7 @@ class TierManager final : public Tiering {
   const bool is_member_ = false;
   std::atomic<bool> has_restores_{false};  // the metadata is newer than the last one
   Executor life_;                          // apart from all work that can hang
+  bool shows_life_ = false;                // for the round
   StoreRefusals::Entry life_refusal_;
   Bucket bucket_{context_};
   TierTask round_{context_, "broker"};

@@ -172,7 +172,7 @@ TopicConfig tiered_topic() {
 
 bool has_only_its_owner(tier::ObjectStore& store) {
   auto objects = store.list("", {}).value();
-  std::erase_if(objects, [](const tier::ObjectInfo& one) { return one.key == "alive"; });
+  std::erase_if(objects, [](const tier::ObjectInfo& one) { return one.key == "probe"; });
   return objects.size() == 1;
 }
 
