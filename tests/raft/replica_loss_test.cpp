@@ -181,6 +181,26 @@ TEST_CASE("raft: committed entries are kept when a leader contradicts them", "[r
   CHECK(script.replicator->log().end().index == 6);
 }
 
+TEST_CASE("raft: a contradicted replica names the offsets that may differ", "[raft][loss]") {
+  Script script;
+  follow(script, 6);
+  std::string offsets;
+  SECTION("from the first entry after one that matches") {
+    script.handle(2, AppendEntries{3, 3, 2, 3, Script::entries(3, 1)});
+    offsets = "[2, 5)";
+  }
+  SECTION("all, if no entry is known to match") {
+    // The leader may lack the records of term 2, too.
+    script.handle(3, AppendEntries{3, 6, 2, 7, Script::entries(3, 1)});
+    script.finish_storing();
+    script.handle(2, AppendEntries{4, 7, 4, 7, {}});
+    offsets = "[0, ";
+  }
+  REQUIRE(script.replica->failure());
+  CHECK(script.replica->failure()->code() == diverged);
+  CHECK_THAT(script.replica->failure()->context(), Catch::Contains(offsets));
+}
+
 TEST_CASE("raft: a follower stops if its committed records differ from the leader's",
           "[raft][loss]") {
   Script script;

@@ -199,14 +199,24 @@ std::uint64_t LossWatch::committed() const noexcept {
 }
 
 bool LossWatch::admits(const Member& from, std::uint64_t index, std::uint64_t term) {
+  return admits(from, index, term, /*follows_match=*/false);
+}
+
+// `follows_match`: the leader has the same entry before this one, and so all earlier ones. Without
+// that, the logs may differ from any earlier entry on.
+bool LossWatch::admits(const Member& from, std::uint64_t index, std::uint64_t term,
+                       bool follows_match) {
   const Tail& tail = context_.tail;
   const std::uint64_t last = std::min(committed(), tail.last_index());
   if (index == 0 || index > last) return true;
   // Terms never decrease along a log, which says something even of entries before the tail.
   const std::uint64_t first = tail.first_index();
   if (index < first ? term <= *tail.term_of(first) : term == *tail.term_of(index)) return true;
-  const Offset begin{index > first ? tail.find(tail.before_run(index))->end_offset : 0};
-  diverge(from.address, {begin, {tail.find(std::max(last, first))->end_offset}});
+  const Offset begin{follows_match && index > first ? tail.find(index - 1)->end_offset : 0};
+  Offset end{tail.find(std::max(last, first))->end_offset};
+  // Later records may have been committed too, so they must not be discarded.
+  if (end == begin) end = {tail.find(tail.last_index())->end_offset};
+  diverge(from.address, {begin, end});
   return false;
 }
 
@@ -215,7 +225,7 @@ bool LossWatch::admits(const Member& from, const AppendEntries& message) {
   if (!admits(from, index, message.prev_term)) return false;
   for (const WireEntry& entry : message.entries) {
     if (++index > committed()) break;
-    if (!admits(from, index, entry.term)) return false;
+    if (!admits(from, index, entry.term, /*follows_match=*/true)) return false;
   }
   return true;
 }

@@ -74,6 +74,7 @@ class LossWatch {
   bool advance(std::uint64_t member, std::uint64_t stored);
   bool merge(const Holding& holding);
   OffsetRange committed_after(std::uint64_t term) const noexcept;
+  bool admits(const Member& from, std::uint64_t index, std::uint64_t term, bool follows_match);
   void announce();
   void condemn(LossNotes::Verdict verdict, std::string reason);
   Error verdict_error() const;
