@@ -107,7 +107,15 @@ Exit run(const RecoverCommand& command) {
   if (command.yes || command.dry_run)
     announce(command.dry_run, fmt::format("make {} the only member; entries that it lacks are lost",
                                           command.directory.string()));
-  if (command.yes && !command.dry_run) return exit_for(raft::recover_alone(command.directory));
+  if (command.yes && !command.dry_run) {
+    const Result<void> recovered = raft::recover_alone(command.directory);
+    if (recovered)
+      complain(
+          fmt::format("{} is now the only member. Start it, then delete the directories of "
+                      "the other replicas and add them as new members",
+                      command.directory.string()));
+    return exit_for(recovered);
+  }
   const Result<raft::LastEntry> last = raft::last_entry(command.directory);
   if (!last) return fail(last.error());
   complain(fmt::format(

@@ -7,6 +7,7 @@
 #include "log_dir.hpp"
 #include "served.hpp"
 #include "support/certificates.hpp"
+#include "support/reserved_port.hpp"
 
 using namespace varve::test;
 using Catch::Contains;
@@ -124,6 +125,32 @@ TEST_CASE("cli: both clients verify the broker and present a certificate", "[cli
     CHECK_THAT(broker.refusal(command), Contains("--tls"));
   }
 }
+
+#ifdef VARVE_CLI_CLUSTER
+TEST_CASE("cli: node list tells a fault of TLS from a wrong address", "[cli][client]") {
+  const Authority ca;
+  const varve::Tls tls = ca.issue("IP:127.0.0.1");
+  const ReservedPort port;
+  const Served node({"cluster.listen=" + port.address(), "cluster.peers=" + port.address(),
+                     "cluster.certificate=" + tls.certificate.string(),
+                     "cluster.key=" + tls.key.string(),
+                     "cluster.authority=" + tls.authority.string()});
+  const auto refusal = [&](const varve::Tls& own) {
+    return run_varve({"node", "list", port.address(), "--certificate", own.certificate, "--key",
+                      own.key, "--authority", own.authority})
+        .err;
+  };
+  const Authority other_ca;
+  const varve::Tls other = other_ca.issue("IP:127.0.0.1");
+  const auto is_about_tls = Contains("check --certificate");
+  const auto is_about_address = Contains("Kafka address");
+  CHECK(refusal(tls).empty());
+  CHECK_THAT(refusal(other), is_about_tls && !is_about_address);
+  CHECK_THAT(refusal({"missing.pem", tls.key, tls.authority}), !is_about_address);
+  CHECK_THAT(run_varve({"node", "list", port.address()}).err, Contains("if the node has TLS"));
+  CHECK_THAT(run_varve({"node", "list", node.address()}).err, is_about_address);
+}
+#endif
 
 TEST_CASE("cli: a password goes to another host only with TLS or --insecure", "[cli][client]") {
   varve::cli::Connection connection;

@@ -48,6 +48,12 @@ TEST_CASE("cli: topics are created, described, altered and deleted", "[cli][clie
   CHECK(broker.objects({"topic", "list"}).empty());
 }
 
+TEST_CASE("cli: a refusal at the partition limit has only its own remedy", "[cli][client]") {
+  const Served broker({"topics.node_partitions_max=2"});
+  CHECK_THAT(broker.refusal({"topic", "create", "t", "--partitions", "3"}),
+             Contains("raise topics.node_partitions_max") && !Contains("id_limit"));
+}
+
 TEST_CASE("cli: records pass through a topic unchanged", "[cli][client]") {
   const Served broker;
   const json records = json::parse(R"([

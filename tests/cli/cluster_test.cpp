@@ -154,7 +154,10 @@ TEST_CASE("cli: cluster recover wants to be told twice", "[cli][cluster]") {
                        std::to_string(has.index)) != std::string::npos);
   check_complaint(run_varve({"cluster", "recover", directory, "--yes", "--dry-run"}), ok);
   CHECK(varve::raft::last_entry(directory).value().index == has.index);
-  CHECK(run_varve({"cluster", "recover", directory, "--yes"}).exit == ok);
+  const Outcome recovered = run_varve({"cluster", "recover", directory, "--yes"});
+  CHECK(recovered.exit == ok);
+  CHECK(recovered.out.empty());
+  CHECK_THAT(recovered.err, Catch::Contains("is now the only member"));
   left.start();
   left.open({.founders = trio.founders});
   REQUIRE(comes_true([&] { return append_text(*left.log, "alone", {}).has_value(); }));

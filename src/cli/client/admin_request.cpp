@@ -7,6 +7,7 @@
 
 #include "cli/common_flags.hpp"
 #include "cli/parse.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::cli {
 namespace {
@@ -17,6 +18,20 @@ struct AdminConnection {
   Tls tls{};
   bool json = false;
 };
+
+// What to check after `error`, unless that says it.
+std::string advice_for_node(const Error& error, bool uses_tls) {
+  const std::string address = "ADDRESS is a node's --cluster address, not its Kafka address";
+  if (detail::cause_of(error) == detail::Cause::rejected)
+    return uses_tls ? "; check --certificate, --key, --authority and --cluster" : "";
+  // A Kafka listener closes the connection, and so does a node that disagrees about using TLS.
+  if (error.code() == std::errc::connection_reset || error.code() == std::errc::connection_aborted)
+    return (uses_tls ? "; leave out --certificate if the node has no TLS"
+                     : "; give --certificate, --key and --authority if the node has TLS") +
+           (", or check that " + address);
+  const bool is_silent = error == Errc::timed_out || error.code() == std::errc::connection_refused;
+  return is_silent ? "; " + address : "";
+}
 
 // Prefers a node that knows a controller: one that is cut off has old information.
 Result<cluster::Admin> first_that_responds(const AdminConnection& connection) {
@@ -35,10 +50,10 @@ Result<cluster::Admin> first_that_responds(const AdminConnection& connection) {
     if (described) {
       best = admin;
     } else {
-      best = Error(described.error().code(),
-                   fmt::format("cannot use the node at {}: {}; ADDRESS is a node's --cluster "
-                               "address, not its Kafka address",
-                               address, described.error().message()));
+      best =
+          Error(described.error().code(),
+                fmt::format("cannot use the node at {}: {}{}", address, described.error().message(),
+                            advice_for_node(described.error(), options.tls.has_value())));
     }
   }
   return best;

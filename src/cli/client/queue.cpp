@@ -302,10 +302,7 @@ void add_queue_commands(Command& varve) {
               "Also take jobs from this topic; repeatable")
       .repeatable();
   add_queue_flags(alter, request);
-  alter
-      .option("--reset", "KEY", append_to(request.resets),
-              "Return a setting to its default; repeatable")
-      .repeatable();
+  add_reset_option(alter, request.resets);
   on_queue(alter, request, alter_queue);
 
   add_queue_work_command(queue);

@@ -72,10 +72,14 @@ Error broker_error(std::string message) { return {Errc::failed, std::move(messag
 Error kafka_error(std::string_view what, int code, const char* detail) {
   const auto error = static_cast<rd_kafka_resp_err_t>(code);
   std::string_view cause = detail != nullptr && *detail != 0 ? detail : rd_kafka_err2str(error);
+  // Many limits have this code. A broker that names the limit also names the remedy.
+  const bool is_explained = error == RD_KAFKA_RESP_ERR_POLICY_VIOLATION &&
+                            cause.find(rd_kafka_err2str(error)) == std::string_view::npos;
   for (const std::string_view prefix : {"Broker: ", "Local: "})
     if (cause.starts_with(prefix)) cause.remove_prefix(prefix.size());
   if (cause.ends_with('.')) cause.remove_suffix(1);
-  return detail::advised(broker_error(fmt::format("{}: {}", what, cause)), remedy_for(error));
+  return detail::advised(broker_error(fmt::format("{}: {}", what, cause)),
+                         is_explained ? "" : remedy_for(error));
 }
 
 Exit fail_request(const Error& error) {

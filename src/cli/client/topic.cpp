@@ -461,10 +461,7 @@ void add_topic_commands(Command& varve) {
   alter.option("--partitions", "N", request.partitions, count_between(1, 100'000),
                "New total number of partitions. Keys may map to other partitions afterwards");
   add_config_flags(alter, request);
-  alter
-      .option("--reset", "KEY", append_to(request.resets),
-              "Return a setting to its default; repeatable")
-      .repeatable();
+  add_reset_option(alter, request.resets);
   on_client(alter, request, alter_topic);
 
   add_topic_trim_command(topic);

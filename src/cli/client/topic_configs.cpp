@@ -48,6 +48,11 @@ Result<void> set_config(TopicConfigs& configs, const std::string& key, const std
   return {};
 }
 
+void add_reset_option(Command& alter, std::vector<std::string>& keys) {
+  alter.option("--reset", "KEY", append_to(keys), "Return a setting to its default; repeatable")
+      .repeatable();
+}
+
 Result<DescribedConfigs> configs_of(const Client& client, const std::string& name) {
   const std::string what = fmt::format("cannot read the settings of topic '{}'", name);
   const ConfigResource resource(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));

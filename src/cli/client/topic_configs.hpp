@@ -4,7 +4,9 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
+#include "cli/command_line.hpp"
 #include "client.hpp"
 
 namespace varve::cli {
@@ -19,6 +21,9 @@ struct DescribedConfigs {
 
 // Stores a value from the command line. Times and sizes may have units.
 Result<void> set_config(TopicConfigs& configs, const std::string& key, const std::string& text);
+
+// --reset KEY, for a command that alters settings.
+void add_reset_option(Command& alter, std::vector<std::string>& keys);
 
 Result<DescribedConfigs> configs_of(const Client& client, const std::string& name);
 
