@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "varve/error.hpp"
@@ -94,6 +95,11 @@ class Observer {
   // An append was refused for want of room, or soon will be; see Errc::no_space.
   virtual void on_no_space(const Error&) {}
   virtual void on_failed(const Error&) {}  // the log takes no more appends until it is reopened
+  // Background work has begun to fail, and is retried. `task` is "preallocation", "compaction", or
+  // "housekeeping" for rolls and retention; it is valid during the call. Only compaction reports a
+  // lack of space here. Each failure is followed by one recovery, unless the log fails or closes.
+  virtual void on_maintenance_failed(std::string_view /*task*/, const Error&) {}
+  virtual void on_maintenance_recovered(std::string_view /*task*/) {}
 };
 
 }  // namespace varve::inline v0

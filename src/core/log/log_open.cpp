@@ -278,8 +278,11 @@ Result<void> Log::Impl::start_background() {
   VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
   // What matters of their errors is told to the observer and to appends.
   ahead.place = add_task(ahead, [this]() -> Deadline {
-    if (guarded([&] { (void)report_failure(chores->prepare()); })) return std::nullopt;
-    return std::chrono::steady_clock::now() + retry_after;
+    if (!guarded([&] { (void)report_failure(chores->prepare()); }))
+      return std::chrono::steady_clock::now() + retry_after;
+    if (!chores->cannot_prepare()) return std::nullopt;
+    // Without a retry, an idle log would never learn that the failure has ended.
+    return std::chrono::steady_clock::now() + std::chrono::seconds(1);
   });
   recorder.place = add_task(recorder, [this]() -> Deadline {
     Deadline next;

@@ -26,7 +26,7 @@ Chores::Chores(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> ma
       cleaner_(structure_),
       cached_from_(appender.end().next_position) {}
 
-Result<void> Chores::prepare() { return report(get_ready(), cannot_prepare_); }
+Result<void> Chores::prepare() { return report("preallocation", get_ready(), cannot_prepare_); }
 
 Result<void> Chores::get_ready() {
   const std::lock_guard lock(preparing_);
@@ -57,17 +57,25 @@ Result<void> Chores::run(Deadline& next) {
   if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
   trimmer_.remove_when_due(next);
   look_for_disk_space(next);
-  return report(std::move(done), cannot_record_);
+  return report("housekeeping", std::move(done), cannot_record_);
 }
 
 // Returns `result`, and reports its error to the host first. `told` is set from the first report
 // until the operation succeeds again, so that a lasting error is reported once. Errc::no_space is
 // reported every time.
-Result<void> Chores::report(Result<void> result, std::atomic<bool>& told) {
-  if (result || result.error() == Errc::closed)  // closing overtook it
-    told.store(false);
-  else if (result.error() == Errc::no_space || (!core_.failure.happened() && !told.exchange(true)))
-    core_.tell_trouble(result.error());
+Result<void> Chores::report(std::string_view task, Result<void> result, std::atomic<bool>& told) {
+  if (result) {
+    if (told.exchange(false))
+      core_.tell([&](Observer& one) { one.on_maintenance_recovered(task); });
+    return result;
+  }
+  const Error& error = result.error();
+  if (error == Errc::no_space) {
+    core_.tell_trouble(error);
+  } else if (error != Errc::closed && !core_.failure.happened() && !told.exchange(true)) {
+    core_.tell_trouble(error);
+    core_.tell([&](Observer& one) { one.on_maintenance_failed(task, error); });
+  }
   return result;
 }
 

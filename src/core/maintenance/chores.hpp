@@ -30,6 +30,10 @@ class Chores {
 
   // Gets ready what appends will need next: pages, and the next segment's file.
   Result<void> prepare();
+  // Whether a failure of prepare() was reported, and a retry may end it.
+  bool cannot_prepare() const noexcept {
+    return cannot_prepare_.load() && !core_.failure.happened() && !core_.closed.load();
+  }
 
   // Records and flushes what is due; `next` is set to when it should be called again even if nobody
   // asks.
@@ -137,7 +141,7 @@ class Chores {
  private:
   Result<void> record_rolled(std::unique_lock<std::mutex> lock);
   Result<void> record_clean();
-  Result<void> report(Result<void> result, std::atomic<bool>& told);
+  Result<void> report(std::string_view task, Result<void> result, std::atomic<bool>& told);
   Result<void> get_ready();
   Result<void> sync_when_due(Deadline& next);
   Result<void> roll_when_old(Deadline& next);

@@ -130,7 +130,11 @@ Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
 
 Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   const auto settings = core_.policies.compaction();
-  if (!settings || core_.failure.happened() || core_.closed.load()) return {};
+  if (core_.failure.happened() || core_.closed.load()) return {};
+  if (!settings) {
+    tell_recovered();
+    return {};
+  }
   std::unique_lock lock(mutex_, std::try_to_lock);
   // Other logs wait for this thread, too.
   const bool busy = lock && !std::unique_lock(core_.replacing_files, std::try_to_lock);
@@ -159,7 +163,11 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
                                 [&](std::size_t i) { return structure_.ages.last_append(log, i); },
                                 core_.room.is_log_full()});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
-  if (!due_now.now && !has_expired(how, allowed.first(due_now.segments), next)) return {};
+  if (!due_now.now && !has_expired(how, allowed.first(due_now.segments), next)) {
+    lock.unlock();
+    tell_recovered();
+    return {};
+  }
   const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
   const Progress nobody;
   auto pass = compact_once({how, end, pace, false, false, nobody});
@@ -173,14 +181,23 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     be_called_at(next, next_pass_);
     lock.unlock();
     core_.events.write_error(events::compaction_failed, pass.error());
+    if (!is_failing_.exchange(true))
+      core_.tell([&](Observer& one) { one.on_maintenance_failed("compaction", pass.error()); });
     return pass.error();
   }
   failed_passes_ = 0;
   if (*pass && ((**pass).cleaned_offset.value < end || has_expired(how, allowed, next)))
     be_called_at(next, std::chrono::steady_clock::now());
   lock.unlock();
+  tell_recovered();
   if (*pass) tell_compacted(**pass);
   return {};
+}
+
+// Also when no pass is needed any more.
+void Cleaner::tell_recovered() {
+  if (is_failing_.exchange(false))
+    core_.tell([](Observer& one) { one.on_maintenance_recovered("compaction"); });
 }
 
 // Whether a pass is due for Compaction::expire_when_idle, which a full log implies. Otherwise sets `next`.

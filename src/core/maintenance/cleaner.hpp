@@ -2,6 +2,7 @@
 // wrote in the places of those that they replace.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
@@ -71,11 +72,13 @@ class Cleaner {
   Result<bool> replace(const Rewritten& made, bool asked_for);
   void discard_rewritten(const SegmentMeta& first);
   void tell_compacted(const CompactionReport& report) const;
+  void tell_recovered();
 
   LogStructure& structure_;
   LogCore& core_;
-  std::mutex mutex_;  // one pass at a time; before the structure's
-  Runner runner_{};   // of the pass
+  std::mutex mutex_;                     // one pass at a time; before the structure's
+  Runner runner_{};                      // of the pass
+  std::atomic<bool> is_failing_{false};  // and the observer was told so
   // Under mutex_:
   std::uint64_t left_alone_from_ = Compactor::Done{}.left_alone_from;
   std::uint64_t failed_passes_ = 0;  // in a row
