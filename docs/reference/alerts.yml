@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.instance }} are recovering or waiting for the disk"
       - alert: VarveFindings
-        expr: max by (job, check) (varve_health_findings{check!~"down|disk-failed|disk-hung|disk-slow|cut-off|no-majority|catching-up|unavailable|starting|clock-skew|kept-copies|node-outdated|leaderless|under-replicated|offline|replica-failed|damaged|tier-failing"}) > 0
+        expr: max by (job, check) (varve_health_findings{check!~"down|disk-failed|disk-hung|disk-slow|cut-off|no-majority|catching-up|unavailable|starting|clock-skew|kept-copies|node-outdated|leaderless|under-replicated|offline|replica-failed|damaged|tier-failing|certificate-expiring"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -79,7 +79,11 @@ groups:
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} do not respond"
       - alert: VarveNodeUnhealthy
-        expr: varve_cluster_node_health{state!~"up|catching-up|disk-full"} == 1
+        expr: |
+          varve_cluster_node_health{state!~"up|catching-up|disk-full"} == 1
+          or label_replace(
+            varve_health_findings{check=~"disk-failed|disk-hung"} > 0 unless on (job, instance) varve_cluster_ready,
+            "state", "$1", "check", "(.*)")
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -11,6 +11,7 @@
 #include "auth/key_source.hpp"
 #include "auth/user_set.hpp"
 #include "options/checks.hpp"
+#include "stream/base/finding_board.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/service_thread.hpp"
@@ -122,11 +123,29 @@ class TokenIssuer {
 
   bool reload() {
     const auto loaded = load();
+    if (!stopping_) findings_.set(findings_after(loaded));
     if (loaded || stopping_) return loaded.has_value();
     ++failed_loads_;
     document_.reset();  // so that the recovery is logged
     log(LogLevel::warn, "token_keys_failed", {"error", loaded.error().context()});
     return false;
+  }
+
+  stream::Findings findings_after(const Result<void>& loaded) const {
+    static constexpr stream::Check reload_check{"token-keys-reload", stream::Severity::warning};
+    static constexpr stream::Check missing_check{"token-keys-missing", stream::Severity::error};
+    const bool has_keys = !keys()->empty();
+    if (loaded && has_keys) return {};
+    const std::string why = loaded ? "its jwks_file has no usable key" : loaded.error().context();
+    const std::string effect = has_keys ? " cannot be reloaded, so logins with a new key fail and "
+                                          "a withdrawn key still works: "
+                                        : " are missing, so all logins with its tokens fail: ";
+    return {stream::Finding(
+        has_keys ? reload_check : missing_check,
+        "the keys of the OAuth issuer " + name() + effect + why.substr(0, why.find('\n')),
+        options_.jwks_file.empty()
+            ? "check the issuer, its jwks_url and the network to it; the broker keeps trying"
+            : "put the issuer's signing keys into its jwks_file; the broker reads it again")};
   }
 
   std::optional<TokenCheck> check_if_signed(const WebToken& token) const {
@@ -163,6 +182,7 @@ class TokenIssuer {
   std::optional<std::string> document_;  // the text of `keys_`; only for the loading thread
   std::atomic<std::uint64_t> failed_loads_{0};
   std::atomic<bool> stopping_{false};
+  stream::FindingSlot findings_{stream::process_findings()};
 
   mutable std::mutex mutex_;
   std::condition_variable wake_;

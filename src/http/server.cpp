@@ -59,6 +59,7 @@ Result<void> check_options(const ServerOptions& options) {
 Result<Server> Server::start(stream::Broker& broker, const ServerOptions& options) {
   auto impl = start_gateway<Impl>(broker, "http", options);
   if (!impl) return impl.error();
+  broker.service()->direct().watch_disk();
   return Server(*std::move(impl));
 }
 

@@ -181,6 +181,7 @@ Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
   try {
     auto impl = std::make_unique<Impl>(broker.service(), std::move(options));
     VARVE_TRY(impl->listen());
+    broker.service()->direct().watch_disk();
     return Server(std::move(impl));
   } catch (const std::system_error& error) {  // no descriptor or thread is left
     return net::to_error(error.code(), "start the Kafka server");

@@ -105,6 +105,7 @@ set(sources
     health/probes.cpp
     node/disk_eviction.cpp
     node/disk_keeper.cpp
+    node/disk_prober.cpp
     node/node_service.cpp
     node/local_catalog.cpp
     node/local_node.cpp
@@ -118,6 +119,7 @@ set(sources
     partition/local_partition_open.cpp
     partition/partition.cpp
     partition/partition_compaction.cpp
+    partition/partition_findings.cpp
     partition/partition_holding.cpp
     partition/partition_holds.cpp
     partition/partition_log.cpp

@@ -110,6 +110,7 @@ Result<std::shared_ptr<Monitor>> Monitor::start(stream::Broker& broker, MonitorO
                                       options.logger ? options.logger : service->options().logger);
     if (const auto started = tracer->start(); !started) return started.error();
   }
+  service->direct().watch_disk();
   return std::shared_ptr<Monitor>(
       std::make_shared<BrokerMonitor>(service, options.metrics, std::move(tracer)));
 }

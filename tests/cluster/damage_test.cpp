@@ -505,6 +505,8 @@ TEST_CASE("cluster: a damaged commit marker is repaired, also after a salvage",
   nodes.settle();
   CHECK(site.read() == Strings{"v00", "committed", "later"});
   CHECK(nodes.node(1).events->count("orphan_transaction_aborted") == 0);
+  CHECK(std::ranges::count(site.service().direct().own_findings(), "damaged",
+                           &stream::Finding::check) == 0);
 }
 
 TEST_CASE("cluster: the only replica is not deleted, and a recovery saves its intact records",

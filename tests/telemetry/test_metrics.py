@@ -72,6 +72,19 @@ class Metrics(unittest.TestCase):
                 self.assertEqual(values["varve_tracing_spans_queued"], 4)
                 self.assertEqual(values["varve_tracing_spans_dropped_total"], 1 + 3 + 1)
 
+    def test_an_idle_broker_shows_its_failed_disk(self):
+        def health():
+            body = request(server.addresses["http"], "GET", "/v1/cluster")[2]
+            return json.loads(body)["nodes"][0]["health"]
+
+        with Server(HTTP) as server:
+            (server.directory / "_probe/sync").mkdir(parents=True)  # so it cannot be written
+            wait_until(lambda: total(scrape(server), "findings", "disk-failed") == 1, "the probe")
+            self.assertEqual(health(), "disk-failed")
+            (server.directory / "_probe/sync").rmdir()
+            wait_until(lambda: scrape(server)["varve_health_errors"] == 0, "the next probe")
+            self.assertEqual(health(), "up")
+
     def test_the_manual_the_dashboard_and_the_alerts_match_the_server(self):
         with Collector() as mock, Server({**HTTP, "tracing.endpoint": mock.url}) as server:
             served = dict(re.findall(r"^# TYPE varve_(\w+) (\w+)$", metrics_page(server), re.M))

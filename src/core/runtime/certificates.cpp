@@ -36,6 +36,13 @@ void detail::withdraw_certificates(const void* owner) noexcept {
   certificate_registry().by_owner.erase(owner);
 }
 
+bool detail::is_own_certificate(const std::filesystem::path& file) {
+  const std::lock_guard lock(certificate_registry().mutex);
+  return std::ranges::any_of(certificate_registry().by_owner, [&](const auto& one) {
+    return !one.second.empty() && one.second.front().file == file;
+  });
+}
+
 unsigned detail::certificate_reload_requests() noexcept { return certificate_reloads; }
 
 void reload_certificates() noexcept { ++certificate_reloads; }

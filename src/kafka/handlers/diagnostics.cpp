@@ -1,4 +1,6 @@
 // VarveStatus, VarveHealth, VarveTransactions and VarveAbort.
+#include <algorithm>
+#include <array>
 #include <set>
 
 #include "auth/transaction_access.hpp"
@@ -22,14 +24,25 @@ void set_findings(wire::VarveHealthResponse& response, const stream::Findings& a
   }
 }
 
-stream::Findings findings_of_topics(Call& call, const std::vector<std::string>& names,
+// Whether a finding without a topic concerns every topic. These name nothing that needs a
+// permission. In a cluster, a disk that stops a topic is a finding about its partitions.
+bool concerns_all_topics(const stream::Finding& one, bool is_single, bool is_probed) {
+  using stream::Health;
+  if (one.check == stream::checks::incomplete.name || one.check == stream::checks::unavailable.name)
+    return is_probed;  // or else the lack of an open-transaction would mislead
+  return is_single &&
+         std::ranges::any_of(std::array{Health::disk_full, Health::disk_hung, Health::disk_failed},
+                             [&](Health health) { return one.check == stream::to_text(health); });
+}
+
+stream::Findings findings_of_topics(Call& call, const wire::VarveHealthRequest& request,
                                     stream::Findings all) {
-  const std::set<std::string> asked(names.begin(), names.end());
-  // In a cluster, a full disk that stops a topic is its finding no-write-quorum.
-  const auto full =
-      std::ranges::find(all, stream::to_text(stream::Health::disk_full), &stream::Finding::check);
-  if (full != all.end() && !call.catalog().cluster()) {
-    stream::Finding of_topic = *full;
+  const std::set<std::string> asked(request.topics->begin(), request.topics->end());
+  const bool is_single = call.catalog().cluster() == nullptr;
+  for (std::size_t i = 0, count = all.size(); i < count; ++i) {
+    if (!all[i].scope.topic.empty() || !concerns_all_topics(all[i], is_single, request.of_data))
+      continue;
+    stream::Finding of_topic = all[i];
     for (const std::string& name : asked) {
       of_topic.scope.topic = name;
       all.push_back(of_topic);
@@ -58,7 +71,7 @@ void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResp
   if (request.topics) {
     response.is_of_topics = true;
     const auto answer = [&call, &request, &response](stream::Findings all) {
-      set_findings(response, findings_of_topics(call, *request.topics, std::move(all)));
+      set_findings(response, findings_of_topics(call, request, std::move(all)));
     };
     const auto is_visible = [&call](const std::string& name) {
       return call.allows(Operation::describe, ResourceType::topic, name);

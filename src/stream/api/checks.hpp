@@ -24,6 +24,7 @@ inline constexpr Check under_replicated{"under-replicated", Severity::error};
 inline constexpr Check replica_failed{"replica-failed", Severity::error};
 inline constexpr Check offline{"offline", Severity::error};
 inline constexpr Check damaged{"damaged", Severity::error};
+inline constexpr Check maintenance_failing{"maintenance-failing", Severity::warning};
 inline constexpr Check stalled{"stalled", Severity::error};
 
 // The object store.

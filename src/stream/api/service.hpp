@@ -99,8 +99,10 @@ class VARVE_EXPORT DirectService : public Service {
 
   // For the diagnosis. What the parts of this node report:
   virtual Findings own_findings() const { return {}; }
-  // Writes and syncs a small file.
-  virtual void probe_disk(const Done<Result<void>>& done) { done({}); }
+  // A single broker tests its disk only after one of these. The first is for whatever presents
+  // findings, and keeps them current from now on. The second tests it now; see DiskProber.
+  virtual void watch_disk() {}
+  virtual void probe_disk(const Done<Findings>& done) { done({}); }
   // `task` must not block. It is dropped if the broker closes first.
   virtual void call_after(Millis /*delay*/, const std::function<void()>& /*task*/) {}
 

@@ -1,5 +1,7 @@
 #include "stream/base/finding_board.hpp"
 
+#include "varve/detail/base/never_destroyed.hpp"
+
 namespace varve::inline v0::stream {
 
 struct FindingBoard::Entry {
@@ -22,6 +24,11 @@ Findings FindingBoard::collect() const {
     if (entry->report) entry->report(all);
   }
   return all;
+}
+
+FindingBoard& process_findings() {
+  static detail::NeverDestroyed<FindingBoard> board;
+  return *board;
 }
 
 FindingSource::FindingSource(FindingBoard& board, std::function<void(Findings&)> report)

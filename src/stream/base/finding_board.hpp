@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -26,6 +27,9 @@ class VARVE_EXPORT FindingBoard {
   std::vector<std::weak_ptr<Entry>> entries_;
 };
 
+// For the parts of this process that belong to no broker. Each of its brokers reports them.
+VARVE_EXPORT FindingBoard& process_findings();
+
 // While it lives, each diagnosis calls `report`, which appends what is wrong at that moment. It may
 // outlive the board.
 //
@@ -44,25 +48,30 @@ class VARVE_EXPORT FindingSource {
 };
 
 // A source for an owner whose state other threads cannot read: it reports what was last set. Any
-// thread, under any lock.
+// thread, under any lock. It costs a diagnosis nothing until it has had a finding, and the board
+// must be alive whenever it gets one.
 class FindingSlot {
  public:
-  explicit FindingSlot(FindingBoard& board)
-      : source_(board, [this](Findings& all) {
-          const std::lock_guard lock(mutex_);
-          all.insert(all.end(), findings_.begin(), findings_.end());
-        }) {}
+  explicit FindingSlot(FindingBoard& board) : board_(board) {}
 
   void set(Findings findings) {
     const std::lock_guard lock(mutex_);
     findings_ = std::move(findings);
+    if (!source_ && !findings_.empty())
+      source_.emplace(board_, [this](Findings& all) { report(all); });
   }
   void clear() { set({}); }
 
  private:
+  void report(Findings& all) {
+    const std::lock_guard lock(mutex_);
+    all.insert(all.end(), findings_.begin(), findings_.end());
+  }
+
+  FindingBoard& board_;
   std::mutex mutex_;
   Findings findings_;
-  FindingSource source_;
+  std::optional<FindingSource> source_;
 };
 
 }  // namespace varve::inline v0::stream

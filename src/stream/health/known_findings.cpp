@@ -129,8 +129,11 @@ ClusterView describe_nodes(Service& service) {
   NodeInfo& node = alone.nodes.emplace_back(NodeInfo{.id = single_node_id, .alive = true});
   node.release = {VARVE_VERSION_STRING, protocol_level_latest};
   alone.protocol_level = protocol_level_latest;
-  for (const Finding& one : service.direct().own_findings())
-    if (one.check == to_text(Health::disk_full)) node.condition = {Health::disk_full, one.cause};
+  const Findings own = service.direct().own_findings();
+  for (const Health health : {Health::disk_full, Health::disk_hung, Health::disk_failed})
+    if (const auto found = std::ranges::find(own, to_text(health), &Finding::check);
+        found != own.end())
+      node.condition = {health, found->cause};
   return alone;
 }
 

@@ -12,11 +12,13 @@
 #include "stream/client/group_lag.hpp"
 #include "stream/client/open_transactions.hpp"
 #include "stream/health/diagnosis.hpp"
+#include "stream/node/disk_prober.hpp"
 #include "stream/node/node_findings.hpp"
-#include "varve/detail/base/system_error.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
+
+static_assert(DiskProber::patience <= probe_patience, "all tools must agree on a hung disk");
 
 // Collects the results of probes. Each counts as late until it has replied.
 class ProbeResults : public std::enable_shared_from_this<ProbeResults> {
@@ -67,22 +69,6 @@ Finding stall_of(std::string_view what, FindingScope scope = {}) {
 Finding failed_check(std::string_view what, std::string_view why) {
   return {checks::incomplete, fmt::format("cannot check the {}: {}", what, why),
           "try again, and read the broker's log"};
-}
-
-// The nodes of a cluster probe their disks all the time.
-void probe_single_disk(Service& service, ProbeResults& results) {
-  const auto reply = results.expect(
-      {health_finding(Health::disk_hung, fmt::format("a sync has not returned within {} s",
-                                                     probe_patience.count() / 1000))});
-  service.direct().probe_disk([reply](const Result<void>& written) {
-    if (written) return reply({});
-    const Error& error = written.error();
-    const bool is_full = error == varve::Errc::no_space;
-    if (!is_full && (detail::is_transient(error) || error == Errc::broker_not_available))
-      return reply({failed_check("disk", error.message())});
-    reply({health_finding(is_full ? Health::disk_full : Health::disk_failed,
-                          "the broker cannot write to its disk: " + error.code().message())});
-  });
 }
 
 // Returns whether it has asked all partitions. The others have findings already.
@@ -186,7 +172,8 @@ void run_probes(Service& service, Findings known, Done<Findings> done) {
         done(std::move(found));
       });
   const auto all_sent = results->expect({});
-  if (!view) probe_single_disk(service, *results);
+  // The nodes of a cluster probe their disks every second.
+  if (!view) service.direct().probe_disk(results->expect({DiskProber::hung_finding()}));
   bool asks_all = true;
   for (const TopicPtr& topic : service.catalog().topics())
     asks_all = probe_topic(service, *topic, *results) && asks_all;

@@ -1,12 +1,14 @@
 #include "stream/node/node_findings.hpp"
 
 #include <algorithm>
+#include <chrono>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "stream/api/checks.hpp"
 #include "stream/node/broker_node.hpp"
-#include "varve/certificates.hpp"
+#include "varve/detail/base/certificate_registry.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -44,14 +46,31 @@ std::vector<PartitionDescription> faults_in(const BrokerNode& node, const TopicM
 
 // Of the whole process.
 void add_certificate_findings(Findings& all) {
-  static constexpr Check certificate{"certificate-reload", Severity::warning};
+  static constexpr Check reload{"certificate-reload", Severity::warning};
+  static constexpr Check expiring{"certificate-expiring", Severity::warning};
+  static constexpr Check expired{"certificate-expired", Severity::error};
   for (const CertificateStatus& one : certificate_status()) {
-    if (!one.reload_failing) continue;
-    all.emplace_back(certificate,
-                     fmt::format("the TLS files with {} cannot be loaded, so their earlier content "
-                                 "is in use and the next start would fail",
-                                 one.file.string()),
-                     "repair them; see certificate_reload_failed in the log");
+    const std::string file = one.file.string();
+    if (one.reload_failing)
+      all.emplace_back(reload,
+                       fmt::format("the TLS files with {} cannot be loaded, so their earlier "
+                                   "content is in use and the next start would fail",
+                                   file),
+                       "repair them; see certificate_reload_failed in the log");
+    if (!one.expiring) continue;
+    const auto left =
+        one.expiry - std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+    // A list of authorities may have one that no peer uses.
+    const bool is_authority = !detail::is_own_certificate(one.file);
+    const bool has_expired = left.count() <= 0;
+    all.emplace_back(
+        has_expired && !is_authority ? expired : expiring,
+        has_expired
+            ? fmt::format("a certificate in {} has expired, so connections that need it fail", file)
+            : fmt::format("a certificate in {} expires within {} h", file,
+                          std::chrono::ceil<std::chrono::hours>(left).count()),
+        is_authority ? "renew that CA, or remove it from the file if no peer needs it"
+                     : "renew it; the broker loads the new files without a restart");
   }
 }
 
@@ -107,6 +126,7 @@ void add_node_findings(BrokerNode& node, Findings& all) {
                      fmt::format("the clock has jumped ahead, so expiry lags by {} s", delay),
                      "correct the clock; if it is right, wait, or restart the broker");
   add_certificate_findings(all);
+  for (Finding& one : process_findings().collect()) all.push_back(std::move(one));
   if (node.tiering() != nullptr && node.tiering()->is_failing())
     all.emplace_back(checks::tier_failing,
                      "work on the object store is failing, so the disk can fill",

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "stream/base/disk_budget.hpp"
-#include "stream/base/disk_probe.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
@@ -59,12 +58,11 @@ void NodeService::disk_space(const Done<DiskSpace>& done) {
   });
 }
 
-void NodeService::probe_disk(const Done<Result<void>>& done) {
-  Context& context = node_.context();
-  context.executor.post_flush([&context, done] {
-    done(context.closed ? closed_status().error() : write_disk_probe(*context.volume));
-  });
+void NodeService::watch_disk() {
+  if (!catalog().cluster()) prober_.watch();
 }
+
+void NodeService::probe_disk(const Done<Findings>& done) { prober_.probe(done); }
 
 void NodeService::call_after(Millis delay, const std::function<void()>& task) {
   node_.context().executor.at(Clock::now() + delay, task);

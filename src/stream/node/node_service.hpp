@@ -9,6 +9,7 @@
 
 #include "stream/api/service.hpp"
 #include "stream/node/broker_node.hpp"
+#include "stream/node/disk_prober.hpp"
 #include "stream/node/node_findings.hpp"
 
 namespace varve::inline v0::stream {
@@ -31,7 +32,8 @@ class VARVE_EXPORT NodeService final : public DirectService {
   TierMetrics tier_metrics() const override;
   std::string store_claim_id() const override;
   Findings own_findings() const override { return node_.context().findings.collect(); }
-  void probe_disk(const Done<Result<void>>& done) override;
+  void watch_disk() override;
+  void probe_disk(const Done<Findings>& done) override;
   void call_after(Millis delay, const std::function<void()>& task) override;
   Catalog& catalog() const override { return node_.catalog(); }
 
@@ -46,6 +48,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
   void list_holds();
 
   BrokerNode& node_;
+  DiskProber prober_{node_.context()};
   std::mutex listing_mutex_;
   std::vector<Done<DiskReport>> awaiting_holds_;  // they share the next listing
   bool is_listing_ = false;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "stream/api/checks.hpp"
 #include "stream/base/invariant.hpp"
 #include "stream/partition/local_partition.hpp"
 #include "stream/partition/partition_compaction.hpp"
@@ -23,20 +24,30 @@
 namespace varve::inline v0::stream {
 namespace {
 
+constexpr std::string_view snapshot_task = "storing the producer snapshot";
+constexpr const char* maintenance_remedy =
+    "fix the cause before the disk fills or appends fail; the broker keeps trying";
+
 class LogEvents final : public Observer {
  public:
   // `caching` may be null. No request waits for its syncs, so none would see them fail.
-  LogEvents(std::function<void(const Offset&)> tell, std::weak_ptr<Partition> caching)
-      : tell_(std::move(tell)), caching_(std::move(caching)) {}
+  LogEvents(std::function<void(const Offset&)> tell, std::weak_ptr<Partition> caching,
+            std::shared_ptr<PartitionFindings> findings)
+      : tell_(std::move(tell)), caching_(std::move(caching)), findings_(std::move(findings)) {}
   void on_failed(const Error& error) override {
     if (const auto partition = caching_.lock())
       partition->fail({varve::Errc::failed, error.message()});
   }
   void on_rolled(const SegmentInfo& sealed) override { tell_(sealed.offsets.end); }
+  void on_maintenance_failed(std::string_view task, const Error& error) override {
+    findings_->fail(task, checks::maintenance_failing, error, maintenance_remedy);
+  }
+  void on_maintenance_recovered(std::string_view task) override { findings_->recover(task); }
 
  private:
   const std::function<void(const Offset&)> tell_;
   const std::weak_ptr<Partition> caching_;
+  const std::shared_ptr<PartitionFindings> findings_;
 };
 
 }  // namespace
@@ -74,6 +85,7 @@ Partition::Partition(Context& context, const PartitionPorts& ports, TopicPartiti
       state_(context, id_, folder_name(id_, topic_id), ports.replicate != nullptr),
       space_(std::make_shared<PartitionSpace>(context.disk, *settings)),
       cache_(std::make_shared<WriteCache>(context, state_.folder())),
+      findings_(std::make_shared<PartitionFindings>(context.findings, id_)),
       settings_(std::move(settings)) {}
 
 std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_id) {
@@ -135,7 +147,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   Options options;
   options.observer = std::make_shared<LogEvents>(
       std::move(on_rolled),
-      settings_->write_caching ? weak_from_this() : std::weak_ptr<Partition>());
+      settings_->write_caching ? weak_from_this() : std::weak_ptr<Partition>(), findings_);
   options.segment_bytes = settings_->segment_bytes;
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
@@ -160,6 +172,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
 
 Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
   opened_with_ = settings_;
+  findings_->clear();
   const std::optional<FlushLimits>& limits = settings_->write_caching;
   VARVE_TRY(cache_->before_open(limits));
   // The other half is for what arrives during the sync.
@@ -177,6 +190,7 @@ Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
 Result<void> Partition::close_files(PartitionLog& log) {
   auto closed = log.core().close();
   cache_->after_close(closed);
+  findings_->clear();
   return closed;
 }
 
@@ -333,13 +347,20 @@ void Partition::evict(const SegmentInfo& last, std::uint64_t size, Done<Status> 
 }
 
 void Partition::store_snapshot(bool warn) {
-  if (!state_.log() || state_.snapshot_offset() == state_.end()) return;
+  if (!state_.log() || state_.snapshot_offset() == state_.end())
+    return findings_->recover(snapshot_task);
   if (auto checked = state_.check(); !checked) {
     if (!ports_.replicate) return go_offline(checked.error());
     // A replica is in the middle of a turn, which still uses the log.
     return post([this, error = checked.error()] { go_offline(error); });
   }
-  if (auto stored = state_.store_snapshot(); !stored && warn) {
+  const auto stored = state_.store_snapshot();
+  // A full disk has a finding of its own.
+  if (stored || stored.error() == varve::Errc::no_space)
+    findings_->recover(snapshot_task);
+  else
+    findings_->fail(snapshot_task, checks::maintenance_failing, stored.error(), maintenance_remedy);
+  if (!stored && warn) {
     context_.log(LogLevel::warn, "producer_snapshot_failed",
                  {{"folder", state_.folder()}, {"error", stored.error().message()}});
   }
@@ -388,7 +409,8 @@ void Partition::expire_producers() {
     if (!state_.log()) return;
     const std::int64_t idle_since =
         context_.expiry_ms() - context_.options.transactions.producer_expiration.count();
-    if (state_.aborts_await_snapshot()) store_snapshot(/*warn=*/false);
+    if (state_.aborts_await_snapshot() || findings_->is_failing(snapshot_task))
+      store_snapshot(/*warn=*/false);
     state_.expire_producers(idle_since);
     if (!settings_->compaction || state_.snapshot_offset() == state_.end()) return;
     // Compaction waits for a snapshot. After an image or a failure, an idle log would store none.

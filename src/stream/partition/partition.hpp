@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "stream/partition/partition_findings.hpp"
 #include "stream/partition/partition_state.hpp"
 #include "stream/topic/topic_settings.hpp"
 
@@ -149,6 +150,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   const PartitionState& state() const { return state_; }
   const std::shared_ptr<PartitionSpace>& space() const { return space_; }
   const std::shared_ptr<WriteCache>& cache() const { return cache_; }
+  PartitionFindings& findings() const { return *findings_; }
 
   // Runs `work` on the strand, and keeps the partition alive for it.
   void post(auto work) {
@@ -214,6 +216,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionState state_;
   const std::shared_ptr<PartitionSpace> space_;
   const std::shared_ptr<WriteCache> cache_;
+  const std::shared_ptr<PartitionFindings> findings_;
   std::atomic<std::int64_t> evicted_below_{0};
   std::atomic<std::int64_t> requested_start_{0};
 

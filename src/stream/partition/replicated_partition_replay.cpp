@@ -2,12 +2,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/api/checks.hpp"
 #include "stream/partition/partition_space.hpp"
 #include "stream/partition/replicated_partition.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
+constexpr std::string_view replay_task = "a follower's replay";
 constexpr Millis replica_retry{1000};
 constexpr Millis donor_wait{5000};
 constexpr Millis trim_retry_max{60'000};
@@ -21,7 +23,7 @@ void ReplicatedPartition::catch_up() {
   const std::int64_t until = std::min(committed, state().log()->end_offset());
   const auto replayed = state().replay(until);
   if (!replayed) return on_replay_error(replayed.error());
-  replay_failing_ = false;
+  if (replay_failing_.exchange(false)) findings().recover(replay_task);
   after_apply();
   if (state().end() < until) return post(shared(), &Self::catch_up);
   if (serve_at_ && state().end() >= *serve_at_ && !awaits_donors()) serve();
@@ -34,6 +36,8 @@ void ReplicatedPartition::on_replay_error(const Error& error) {
     return go_offline(error == varve::Errc::corrupt ? Error(varve::Errc::failed, error.message())
                                                     : error);
   }
+  findings().fail(replay_task, checks::damaged, error,
+                  "keep the other replicas running, which repair it; until then it cannot lead");
   if (!replay_failing_.exchange(true)) {
     state().wake_watchers();
     context().log(LogLevel::warn, "partition_replay_blocked",

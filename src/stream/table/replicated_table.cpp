@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "stream/api/checks.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -75,6 +76,7 @@ Result<void> ReplicatedTable::close() {
   Result<void> closed = log_ ? log_->close() : Result<void>();
   log_.reset();
   replicator_.reset();
+  findings_.clear();
   Deferred after;
   after.add([this] { refuse_stale(); });
   const std::lock_guard lock(mutex_);
@@ -237,6 +239,10 @@ Result<void> ReplicatedTable::catch_up() {
     if (std::exchange(retrying_, true)) return read;
     context_.log(LogLevel::warn, "table_failed",
                  {{"folder", folder_}, {"error", read.error().message()}});
+    findings_.set(
+        {Finding(checks::replica_failed,
+                 "it cannot read its replica of " + folder_ + ": " + read.error().code().message(),
+                 "keep the other nodes running, which repair damage; see table_failed")});
     // The other replicas delete what precedes a checkpoint, and can then no longer repair it.
     if (read.error() == varve::Errc::corrupt) {
       trim_to_ = std::max(trim_to_, last_readable_checkpoint(*log_, next_));
@@ -245,6 +251,7 @@ Result<void> ReplicatedTable::catch_up() {
     post_after(table_retry_pause, [](ReplicatedTable& self) { self.retry_read(); });
     return read;
   }
+  findings_.clear();
   if (progress.foreign) end_leadership();
   if (progress.end == next_) return {};
   next_ = progress.end;

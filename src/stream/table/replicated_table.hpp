@@ -167,6 +167,7 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   bool retrying_ = false;
   bool has_other_voters_ = false;
   std::vector<Write> in_flight_;
+  FindingSlot findings_{context_.findings};
 
   // `values_`, `leadership_` and `closed_` change under both locks.
   mutable std::mutex mutex_;

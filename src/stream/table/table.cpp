@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "stream/api/checks.hpp"
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/invariant.hpp"
 #include "stream/base/missing_folder.hpp"
@@ -151,13 +152,30 @@ void Table::commit(std::span<Write> writes) {
   for (Write& one : writes) {
     if (unsynced && one.status.ok()) doubt(one.changes);
     if (unsynced && !one.changes.empty()) one.status = to_status(*unsynced);
-    if (one.status.code == Errc::storage_error) ++context_.counters.storage_errors;
-    if (!one.status.ok()) continue;
     const std::lock_guard lock(mutex_);
+    if (one.status.code == Errc::storage_error) {
+      ++context_.counters.storage_errors;
+      failed_at_ = Clock::now();
+      failure_ = one.status.message.substr(0, one.status.message.find('\n'));
+    }
+    if (!one.status.ok()) continue;
+    if (!one.changes.empty()) failed_at_.reset();
     for (const KeyValue& change : one.changes) values_.apply(change);
   }
   // A failure loses nothing, and the next write tries again.
   if (appended && !failed_ && values_.needs_rewrite(log_bytes_)) (void)rewrite();
+}
+
+// Only a write finds out whether a failure has ended, so the finding also ends without one.
+void Table::report(Findings& all) const {
+  if (offline_)
+    all.emplace_back(checks::offline,
+                     "the state in " + folder_ + " contradicts itself, so its requests are refused",
+                     "restart the broker, and report invariant_violated in its log as a bug");
+  const std::lock_guard lock(mutex_);
+  if (failed_at_ && Clock::now() - *failed_at_ < std::chrono::seconds(30))
+    all.emplace_back(checks::offline, "the last write to " + folder_ + " has failed: " + failure_,
+                     "fix the cause, and the next write reopens it");
 }
 
 void Table::doubt(const Changes& failed) {

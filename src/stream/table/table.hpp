@@ -61,6 +61,7 @@ class VARVE_EXPORT Table final : public Store {
   Result<void> rewrite();
   void commit(std::span<Write> writes);
   void drain();
+  void report(Findings& all) const;
 
   Context& context_;
   const std::string folder_;
@@ -78,6 +79,9 @@ class VARVE_EXPORT Table final : public Store {
   TableMap values_;
   std::vector<Write> queue_;
   bool draining_ = false;
+  std::optional<Clock::time_point> failed_at_;  // the last write, unless it succeeded
+  std::string failure_;
+  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

@@ -193,6 +193,11 @@ TEST_CASE("replicated table: a checkpoint ends damage that no replica can repair
   }
   damaged.open(trio.founders);
   CHECK(damaged.content().empty());
+  const auto failures = [&] {
+    return std::ranges::count(damaged.context.findings.collect(), "replica-failed",
+                              &Finding::check);
+  };
+  CHECK(comes_true([&] { return failures() == 1; }));
 
   const bool is_elected = GENERATE(false, true);
   if (is_elected) {
@@ -206,6 +211,7 @@ TEST_CASE("replicated table: a checkpoint ends damage that no replica can repair
   for (int i = 0; i < 40; ++i)
     trio.write({{"key", expected["key"] = std::to_string(i) + std::string(100'000, 'b')}});
   CHECK(comes_true([&] { return damaged.content() == expected; }));
+  CHECK(failures() == 0);
 }
 
 TEST_CASE("replicated table: a replica that goes offline stops leading, and returns",

@@ -5,6 +5,7 @@ tests:
       - {series: 'varve_health_findings{job="a",check="store-hung",severity="warning"}', values: 1+0x10}
       - {series: 'varve_health_findings{job="a",check="disk-full",severity="error"}', values: 1+0x10}
       - {series: 'varve_health_findings{job="a",check="disk-hung",severity="error"}', values: 1+0x10}
+      - {series: 'varve_cluster_ready{job="a"}', values: 1+0x10}
     promql_expr_test:
       - expr: count by (alertname, check) (ALERTS{alertstate="firing"})
         eval_time: 8m
@@ -80,6 +81,9 @@ tests:
     input_series:
       - {series: 'varve_cluster_node_health{job="a",state="disk-slow"}', values: 1+0x40}
       - {series: 'varve_cluster_node_health{job="b",state="up"}', values: 1+0x40}
+      - {series: 'varve_health_findings{job="single",check="disk-hung"}', values: 1+0x40}
+      - {series: 'varve_health_findings{job="b",check="disk-hung"}', values: 1+0x40}
+      - {series: 'varve_cluster_ready{job="b"}', values: 1+0x40}
       - {series: 'varve_cluster_node_sync_seconds{job="a"}', values: 0.5+0x40}
       - {series: 'varve_cluster_node_sync_seconds{job="b"}', values: 0.002+0x40}
       - {series: 'varve_cluster_node_clock_skew_seconds{job="a"}', values: -90+0x40}
@@ -95,6 +99,7 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="VarveNodeUnhealthy",job="a"}', value: 1}
+          - {labels: '{alertname="VarveNodeUnhealthy",job="single"}', value: 1}
           - {labels: '{alertname="VarveNodeSyncsSlow",job="a"}', value: 1}
           - {labels: '{alertname="VarveClockSkew",job="a"}', value: 1}
           - {labels: '{alertname="VarveExpiryDelayed",job="a"}', value: 1}

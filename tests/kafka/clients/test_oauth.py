@@ -14,6 +14,7 @@ from confluent_kafka import KafkaError
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from kafka import KafkaProducer
 from mock_issuer import Issuer
+from varve_cluster import json_lines, varve
 from varve_server import TIMEOUT, Server, wait_until
 
 
@@ -205,6 +206,25 @@ class OAuth(unittest.TestCase):
         self.await_event("no usable key")
         self.server.stop()
         self.assertRaisesRegex(RuntimeError, "expected a signing key", self.server.start)
+
+    def test_keys_that_cannot_be_loaded_are_a_finding(self):
+        def await_checks(*expected):
+            wait_until(lambda: expected == tuple(one["check"] for one in json_lines(varve(
+                "health", "--json", "--broker", self.server.address, "--user", "admin",
+                "--password-file", password, check=False).stdout)), str(expected))
+
+        password = Path(self.enterContext(tempfile.TemporaryDirectory())) / "password"
+        password.write_text("secret")
+        self.issuer.fault = (503, "")
+        self.serve({"auth.super_users": "admin", "auth.users.admin": "secret",
+                    "auth.oauth.refresh_interval": "20ms"})
+        await_checks("token-keys-missing")
+        self.issuer.fault = None
+        await_checks()
+        self.issuer.fault = (200, "<html>")
+        await_checks("token-keys-reload")
+        self.issuer.fault = None
+        await_checks()
 
     def test_an_outage_of_the_issuer_rejects_nobody(self):
         self.issuer.fault = (503, "")
