@@ -1,6 +1,9 @@
 // The command with share groups, and with what holds a group back.
 #ifdef VARVE_CLI_CLIENT
 
+#include <atomic>
+#include <random>
+
 #include <nlohmann/json.hpp>
 
 #include "command.hpp"
@@ -53,8 +56,16 @@ TEST_CASE("cli: share groups are listed, described and reset", "[cli][client]") 
 }
 
 TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", "[cli][client]") {
+  struct SetClock final : Environment {
+    Timestamp now() noexcept override { return Timestamp(std::chrono::seconds(seconds)); }
+    std::uint64_t random() noexcept override { return std::random_device()(); }
+    std::atomic<std::int64_t> seconds{1'700'000'000};
+  };
+  const auto clock = std::make_shared<SetClock>();
+  stream::BrokerOptions options;
+  options.environment = clock;
   const TempDir directory;
-  auto broker = stream::Broker::open(directory.path() / "data").value();
+  auto broker = stream::Broker::open(directory.path() / "data", options).value();
   const auto server = kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
   const auto ask = [&](Arguments arguments) {
     arguments.insert(arguments.end(), {"--broker", server.address()});
@@ -76,11 +87,25 @@ TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", 
   producer.flush().value();
   const Arguments topic{"topic", "describe", "t", "--json"};
   const Arguments group{"group", "describe", "g", "--json"};
-  CHECK_THAT(ask(group).err, Catch::Contains("holds back 1 offset in partition 0 of topic 't'"));
+  RunningVarve waiting(
+      {"consume", "t", "--follow", "--broker", server.address(), "--timeout", "5s"});
   // Whether that is a fault is for the broker to say.
   const auto described = ask(topic);
   CHECK_THAT(described.out, Catch::Contains(R"("held_back":1)"));
   CHECK(described.err.empty());
+  CHECK(ask(group).err.empty());
+  CHECK(ask({"consume", "t"}).err.empty());
+  CHECK(waiting.errors().empty());
+
+  clock->seconds += 40;
+  const std::string finding = "began 40 s ago holds back consumers of partition 0 of 't'";
+  CHECK_THAT(ask({"health"}).out, Catch::Contains(finding));
+  CHECK_THAT(ask(topic).out, Catch::Contains(finding));
+  CHECK_THAT(ask(group).err, Catch::Contains(finding));
+  CHECK_THAT(ask({"consume", "t"}).err,
+             Catch::Contains(finding) && Catch::Contains("--uncommitted"));
+  CHECK(ask({"consume", "t", "--uncommitted"}).err.empty());
+  CHECK(comes_true([&] { return waiting.errors().find(finding) != std::string::npos; }));
   open.commit().value();
   // The marker follows the reply to the commit.
   CHECK(comes_true([&] { return ask(group).err.empty(); }));

@@ -23,6 +23,8 @@ using ConsumeClock = std::chrono::steady_clock;
 
 // How long a partition may deliver nothing before its leader is asked for the reason.
 constexpr std::chrono::seconds stall_time{2};
+// Between two questions about a partition that an open transaction may block.
+constexpr std::chrono::seconds held_back_interval{5};
 // Less than librdkafka's pause after a failed fetch, so that a topic's new ID is seen before its
 // new records.
 constexpr std::chrono::milliseconds topic_check_interval{100};
@@ -69,8 +71,8 @@ class TopicReader {
     bool at_end = false;
     std::optional<ConsumeClock::time_point> idle_since{};  // the first check after its last record
     std::string obstacle{};
-    bool is_held_back = false;
-    bool checked_transactions = false;
+    // While it waits at its end although later offsets exist: when to ask the broker for the reason.
+    std::optional<ConsumeClock::time_point> ask_at{};
   };
 
   bool waits() const { return request_.follow && !request_.until; }
@@ -351,20 +353,26 @@ void TopicReader::check_stalled() {
       ConsumeClock::now() + std::min<ConsumeClock::duration>(stall_time, timeout / 5);
 }
 
-// With --follow: once for each partition that has waited at its end while later offsets exist.
+// With --follow: asks about the partitions that wait at their end while later offsets exist, until
+// the broker has named the reason.
 void TopicReader::check_held_back() {
+  const ConsumeClock::time_point now = ConsumeClock::now();
   PartitionOffsets waiting;
   for (auto& [id, position] : active_) {
-    if (!position.at_end || !position.next || position.checked_transactions) continue;
+    if (!position.at_end || !position.next) continue;
     std::int64_t start = 0;
     std::int64_t end = 0;
     rd_kafka_get_watermark_offsets(client_->handle(), id.topic.c_str(), id.partition, &start, &end);
+    if (end <= *position.next) continue;
     // The first sight may be of a transaction that is about to commit.
-    if (end <= *position.next || !std::exchange(position.is_held_back, true)) continue;
-    position.checked_transactions = true;
+    if (!position.ask_at) position.ask_at = now;
+    if (now <= *position.ask_at) continue;
+    position.ask_at = now + held_back_interval;
     waiting[id] = *position.next;
   }
-  warn_of_open_transactions(client_->connection(), waiting, "--uncommitted");
+  const auto warned = warn_of_open_transactions(client_->connection(), waiting, "--uncommitted");
+  for (const auto& [id, offset] : waiting)
+    if (warned.contains(id.topic)) active_.at(id).ask_at = ConsumeClock::time_point::max();
 }
 
 // Runs a few times a second.

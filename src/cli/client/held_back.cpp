@@ -1,12 +1,15 @@
 #include "held_back.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
-#include "cli/deletion.hpp"
 #include "damage.hpp"
 #include "diagnosis.hpp"
+#include "findings.hpp"
 #include "kafka/wire/records.hpp"
 #include "wire_client.hpp"
 
@@ -51,6 +54,25 @@ PartitionOffsets find_held_back(Connection connection, const PartitionOffsets& p
   return held;
 }
 
+// Includes the findings that the check could not run. Release 0.3 ignores the topics, names none,
+// and needs a permission on the cluster.
+Result<Findings> transaction_findings_of(Connection connection,
+                                         const std::set<std::string>& topics) {
+  // The broker waits up to 7 s for its leaders.
+  connection.timeout = std::min(connection.timeout, std::chrono::milliseconds(10'000));
+  const auto client = WireClient::connect(connection);
+  if (!client.has_value()) return client.error();
+  const std::vector<std::string> names(topics.begin(), topics.end());
+  auto response = (*client)->call(wire::VarveHealthRequest{.of_data = true, .topics = names}, 0);
+  if (!response) return response.error();
+  VARVE_CLI_TRY(check_outcome(*response, "cannot get its findings"));
+  std::erase_if(response->findings, [](const Finding& one) {
+    return one.check != "open-transaction" && one.check != "incomplete" &&
+           one.check != "unavailable";
+  });
+  return std::move(response->findings);
+}
+
 }  // namespace
 
 PartitionOffsets held_back_in(const Client& client, const std::vector<std::string>& topics) {
@@ -60,18 +82,35 @@ PartitionOffsets held_back_in(const Client& client, const std::vector<std::strin
   return find_held_back(for_probes(client.connection()), *positions);
 }
 
-void warn_of_open_transactions(const Connection& connection, const PartitionOffsets& positions,
-                               std::string_view flag) {
-  if (positions.empty()) return;
-  const PartitionOffsets held = find_held_back(for_probes(connection), positions);
-  if (held.empty()) return;
-  const auto& [id, count] = *held.begin();
-  complain(fmt::format(
-      "warning: an open transaction holds back {} in partition {} of topic '{}'{}; see 'varve "
-      "transaction list'{}{}",
-      counted(static_cast<std::uint64_t>(count), "offset"), id.partition, id.topic,
-      held.size() > 1 ? ", and more in " + counted(held.size() - 1, "other partition") : "",
-      flag.empty() ? "" : ", or add ", flag));
+std::set<std::string> warn_of_open_transactions(const Connection& connection,
+                                                const PartitionOffsets& positions,
+                                                std::string_view flag) {
+  if (positions.empty()) return {};
+  // The broker's check sends requests to all leaders, so it is not asked without a reason.
+  std::set<std::string> topics;
+  for (const auto& [id, count] : find_held_back(for_probes(connection), positions))
+    topics.insert(id.topic);
+  if (topics.empty()) return {};
+  const std::string bypass = flag.empty() ? "" : fmt::format(", or add {}", flag);
+  const Result<Findings> findings = transaction_findings_of(connection, topics);
+  if (!findings) {
+    complain(
+        fmt::format("warning: records of topic '{}' cannot be read yet, and the broker does "
+                    "not tell why: {}; see 'varve transaction list'{}",
+                    *topics.begin(), detail::without_advice(findings.error()).context(), bypass));
+    return topics;
+  }
+  std::set<std::string> warned;
+  std::set<std::string> shown;
+  for (const Finding& one : *findings) {
+    if (shown.insert(one.problem).second)
+      complain(fmt::format("warning: {}; {}{}", one.problem, one.remedy, bypass));
+    if (one.topic)
+      warned.insert(*one.topic);
+    else
+      warned = topics;
+  }
+  return warned;
 }
 
 }  // namespace varve::cli
