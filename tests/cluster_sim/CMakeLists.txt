@@ -6,7 +6,7 @@ add_executable(varve_cluster_sim aim.cpp audit.cpp causes.cpp clients.cpp clocks
                                  offsets.cpp operations.cpp outages.cpp outsider.cpp pipeline.cpp
                                  plan.cpp progress.cpp promises.cpp queues.cpp run.cpp
                                  scenarios.cpp sequences.cpp situations.cpp stops.cpp store.cpp
-                                 synced_logs.cpp timeline.cpp votes.cpp world.cpp writes.cpp)
+                                 synced_logs.cpp timeline.cpp upgrade.cpp votes.cpp world.cpp writes.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")

@@ -21,6 +21,7 @@ ActionTable operator_actions();
 ActionTable loss_actions();
 ActionTable flood_actions();
 bool stop_if_allowed(Scene& scene);
+bool freeze_queue(Scene& scene, QueueLedger::Freeze how);
 
 // See draw_scenario().
 const std::map<std::string_view, void (*)(Scene&)>& scenarios();
@@ -39,6 +40,8 @@ inline ActionTable all_actions() {
   all.merge(loss_actions());
   all.merge(flood_actions());
   all["stop_if_allowed"] = stop_if_allowed;
+  all["delay_jobs"] = [](Scene& s) { return freeze_queue(s, QueueLedger::Freeze::delay); };
+  all["block_dead_letters"] = [](Scene& s) { return freeze_queue(s, QueueLedger::Freeze::reject); };
   return all;
 }
 

@@ -150,6 +150,31 @@ std::string client_problem(World& world, Time since) {
   return {};
 }
 
+// Consumers stop at records that the archive has lost, until an operator deletes them.
+void delete_lost_records(World& world) {
+  Ledger& ledger = world.ledger;
+  if (!world.features.share_group && !world.features.consumer_group) return;
+  for (PartitionId id = 0; id < ledger.partitions().size(); ++id) {
+    if (!ledger.has_excuses(id)) continue;
+    const Ledger::Partition& partition = ledger.partitions()[id];
+    const std::int64_t end = std::min(partition.excused_end, partition.end());
+    note(Detail::steps, fmt::format("delete {} below {}", partition.name(), end));
+    ledger.allow_deletion(id, end);
+    require_success(world, "deleting lost records", [&](stream::Broker& broker) {
+      return broker.service()->ask(stream::DeleteRecords{partition.address(), end}).status.result();
+    });
+    count("check.delivery_after_loss");
+  }
+}
+
+void finish_upgrade(World& world) {
+  if (!world.upgrade.may_be_held()) return;
+  world.upgrade.request(0s);
+  require_soon("the level rises on request",
+               [&] { return world.upgrade.may_be_held() ? "no attempt succeeds" : ""; });
+  require_no_finding(world, patience);
+}
+
 }  // namespace
 
 void require_success(World& world, const std::string& what,
@@ -241,16 +266,17 @@ void settle(World& world) {
 void audit_finally(World& world) {
   const Time healed_at = scheduler().now();
   settle(world);
+  world.causes.see_repair();
   require_soon("no client is stuck once the faults stop",
                [&] { return client_problem(world, healed_at); });
   require_no_finding(world, patience);
+  finish_upgrade(world);
   world.clients_write = false;
   if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
   check_custody(world);
   require_soon("disk use levels off",
                [&] { return disk_problem(world) + leftover_problem(world); });
-  // Consumers stop at records that the archive has lost.
-  if (world.ledger.has_excuses()) return;
+  delete_lost_records(world);
   if (world.features.queues) raise_queue_budget(world);
   require_soon(makes_progress, [&] {
     const auto missed = world.ledger.first_undelivered(world.features);

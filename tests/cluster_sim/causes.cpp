@@ -1,7 +1,8 @@
 #include "cluster_sim/causes.hpp"
 
+#include <set>
+
 #include "cluster_sim/coverage.hpp"
-#include "cluster_sim/timeline.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -39,7 +40,10 @@ const std::map<std::string_view, unsigned> causes_of_actions{
     {"cut_all_power", cause::power_loss},
     {"remount", cause::power_loss},
     {"remount_all", cause::power_loss},
-    {"lose_objects", cause::lost_objects}};
+    {"lose_objects", cause::lost_objects},
+    // These are events.
+    {"partition_moving", cause::move},
+    {"partition_recovered", cause::recovery}};
 
 // Any one of the causes explains the event.
 const std::map<std::string_view, unsigned> causes_of_events{
@@ -79,22 +83,50 @@ const std::map<std::string_view, unsigned> causes_of_events{
     {"table_failed", cause::io_error},
     {"marker_conflict", 0}};
 
+// Only a read finds what they have done.
+const std::set<std::string_view> lasting_actions{"damage_file", "fail_disk", "lose_objects"};
+
+// A timer, a comparison, a stop or a fail-over may come upon the traces of an old cause.
+const std::set<std::string_view> late_events{
+    "close_failed",     "orphan_offset_deleted", "records_damaged",     "replica_discarded",
+    "replica_diverged", "replica_kept",          "replica_orphaned",    "replication_difference",
+    "restore_noted",    "tier_history_forked",   "tier_records_missing"};
+
+constexpr Time cause_grace = 10s;
+
 }  // namespace
 
 void Causes::see_action(std::string_view action, int node) {
   const auto found = causes_of_actions.find(action);
-  if (found == causes_of_actions.end()) return;
-  on_node_[node] |= found->second;
-  // The cluster chooses the node that a flood fills.
-  everywhere_ |= action == "flood" ? found->second : found->second & ~cause::own;
+  if (found != causes_of_actions.end()) expiries_[{found->first, node}] = simos::never;
+}
+
+void Causes::see_free_space(int node) {
+  for (auto& [action, expiry] : expiries_)
+    if (action.second == node && causes_of_actions.at(action.first) == cause::own_refusal)
+      expiry = std::min(expiry, scheduler().now() + cause_grace);
+}
+
+void Causes::see_repair() {
+  for (auto& [action, expiry] : expiries_)
+    if (!lasting_actions.contains(action.first))
+      expiry = std::min(expiry, scheduler().now() + cause_grace);
 }
 
 void Causes::see_event(const LogEvent& event, int node) {
-  const auto found = causes_of_events.find(event.name);
-  if (found != causes_of_events.end() && (found->second & (on_node_[node] | everywhere_)) == 0)
-    violate("every repair has a cause", fmt::format("node {} logs {}", node, describe(event)));
-  if (event.name == "partition_moving") everywhere_ |= cause::move;
-  if (event.name == "partition_recovered") everywhere_ |= cause::recovery;
+  if (const auto found = causes_of_events.find(event.name); found != causes_of_events.end()) {
+    unsigned present = 0;
+    for (const auto& [action, expiry] : expiries_) {
+      if (expiry < scheduler().now() && !late_events.contains(event.name)) continue;
+      // The cluster chooses the node that a flood fills.
+      const bool is_own = action.second == node || action.first == "flood";
+      present |= causes_of_actions.at(action.first) & (is_own ? ~0u : ~cause::own);
+    }
+    if ((found->second & present) == 0)
+      violate("every repair has a cause", fmt::format("node {} logs {}", node, describe(event)));
+  }
+  if (event.name == "partition_moving" || event.name == "partition_recovered")
+    see_action(event.name, node);
 }
 
 }  // namespace varve::cluster_sim

@@ -4,21 +4,26 @@
 #include <map>
 #include <string_view>
 
+#include "cluster_sim/timeline.hpp"
 #include "varve/logger.hpp"
 
 namespace varve::cluster_sim {
 
-// Damage can stay unnoticed for long, so a cause lasts until the end of the run.
+// A cause expires soon after its repair. Only damage that can stay unnoticed lasts.
 class Causes {
  public:
   // Call it before the action of a step.
   void see_action(std::string_view action, int node);
+  // The node runs, and its disk is not full.
+  void see_free_space(int node);
+  // All replicas are in sync, and every partition has been written and read.
+  void see_repair();
   // Reports an event without a cause with violate().
   void see_event(const LogEvent& event, int node);
 
  private:
-  std::map<int, unsigned> on_node_;
-  unsigned everywhere_ = 0;
+  // When each action on a node expires.
+  std::map<std::pair<std::string_view, int>, Time> expiries_;
 };
 
 }  // namespace varve::cluster_sim

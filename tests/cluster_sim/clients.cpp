@@ -256,6 +256,7 @@ Result<void> share(World& world, Broker& broker, int node) {
       continue;
     }
     const RecordId id = see(world.ledger, *message);
+    world.diagnoses.see_job();
     world.ledger.see_in_share_group(id, node, asked_at);
     if (message->delivery_count >= 5) world.ledger.allow_finish(id);  // the default limit
     if (!world.features.queues && dice().one_in(6)) {
@@ -293,7 +294,7 @@ std::vector<Node::Task> clients_of(World& world, int node) {
   if (world.features.fetch_sessions) add("fetch session", read_in_session);
   if (world.features.transactions) add("transaction", transact);
   if (world.features.consumer_group && node <= 3) add("consumer", consume);
-  if (world.features.share_group && node <= 2) add("share consumer", share);
+  if (world.features.has_share_consumer(node)) add("share consumer", share);
   if (!world.features.is_light)
     clients.emplace_back(
         [&world, node](Broker& broker) { world.diagnoses.insist(world.node(node), broker); });

@@ -102,12 +102,18 @@ void Diagnoses::sample_faults() {
 }
 
 bool Diagnoses::has_had(Fault fault, std::int32_t id) const {
-  if (fault == Fault::data && world_.ledger.has_excuses()) return true;
   return std::ranges::any_of(world_.nodes, [&](const Node& node) {
     const auto found = faulty_at_.find({fault, node.host.id});
     return (id < 0 || node.id == id) && found != faulty_at_.end() &&
            found->second >= scheduler().now() - limit;
   });
+}
+
+bool Diagnoses::has_lost_records(std::string_view topic) const {
+  const Ledger& ledger = world_.ledger;
+  for (PartitionId id = 0; id < ledger.partitions().size(); ++id)
+    if (ledger.partitions()[id].topic.name == topic && ledger.has_excuses(id)) return true;
+  return false;
 }
 
 // Symptoms, such as "stalled" and "under-replicated", name no cause.
@@ -131,55 +137,92 @@ bool Diagnoses::names_cause(const stream::Finding& finding, const Wait& wait) co
   const Request request = wait.request;
   const std::string& topic = finding.scope.topic;
   const bool is_own_log = topic.starts_with('(');
-  if (finding.check == "open-transaction") return request == Request::read_newest;
-  if (!topic.empty() && !is_own_log && topic != wait.subject.topic) return false;
+  const bool is_job = request == Request::job;  // a share consumer reads all topics
+  const bool reads_old = is_job || request == Request::read_oldest;
+  if (finding.check == "queue-full" || finding.check == "dead-letters-blocked")
+    return is_job && world_.features.queues && finding.scope.group == "workers";
+  if (finding.check == "open-transaction") return is_job || request == Request::read_newest;
+  if (!is_job && !topic.empty() && !is_own_log && topic != wait.subject.topic) return false;
+  if (finding.check == "damaged" && reads_old && has_lost_records(topic)) return true;
   const auto found = faults_by_check.find(finding.check);
   return found != faults_by_check.end() && std::ranges::any_of(found->second, [&](Fault fault) {
-           return has_had(fault, finding.node) &&
-                  (fault != store || request == Request::read_oldest);
+           return has_had(fault, finding.node) && (fault != store || reads_old);
          });
 }
 
-// A client needs some seconds to notice that a fault has ended, so a recent finding counts too.
-void Diagnoses::examine(Node& node) {
-  const Wait before = waits_.at(node.host.id);
-  const Time asked_at = scheduler().now();
-  const stream::Findings all = diagnose_on(node);
-  const auto found = waits_.find(node.host.id);
-  if (found == waits_.end() || found->second.since != before.since ||
-      node.session() != before.session)
-    return;
-  Wait& wait = found->second;
-  if (std::ranges::any_of(all, [&](const auto& one) { return names_cause(one, wait); }))
-    wait.explained_at = scheduler().now();
-  if (asked_at < wait.since + limit) return;
-  count("check.stuck_client");
-  if (wait.explained_at < asked_at - limit / 2) {
-    constexpr std::array names{"a write to", "a commit for", "the oldest record of",
-                               "the newest record of"};
-    violate(
-        "a stuck client has a finding that names the cause",
-        fmt::format("on node {}, {} {}-{} takes {} s, with {}", node.host.id,
-                    names.at(static_cast<std::size_t>(wait.request)), wait.subject.topic,
-                    wait.subject.partition, (asked_at - wait.since) / 1s, describe_findings(all)));
+void Diagnoses::see_job() {
+  for (auto& [number, wait] : job_waits_) wait.since = scheduler().now();
+}
+
+// A client is paused with its broker. A share consumer waits while the group gets no job, although
+// one is due. Without producers, the last ones may all be locked by consumers that have died.
+void Diagnoses::restart_idle_waits() {
+  const Time now = scheduler().now();
+  for (const Node& node : world_.nodes) {
+    const int number = node.host.id;
+    if (node.is_paused() && waits_.contains(number)) waits_[number].since = now;
+    if (!world_.features.has_share_consumer(number)) continue;
+    Wait& wait = job_waits_[number];
+    if (wait.session != node.session() || node.session() == 0 || node.is_paused() ||
+        !world_.clients_write ||
+        (now > wait.since + 2s && !world_.ledger.first_undelivered({.share_group = true})))
+      wait = {node.session(), Request::job, {}, now};
   }
+}
+
+// A client needs some seconds to notice that a fault has ended, so a recent finding counts too.
+void Diagnoses::judge(const Node& node, Wait& wait, const stream::Findings& all,
+                      Time asked_at) const {
+  const bool is_stuck = asked_at >= wait.since + limit;
+  for (const stream::Finding& one : all) {
+    if (!names_cause(one, wait)) continue;
+    wait.explained_at = scheduler().now();
+    if (is_stuck) count("explained." + one.check);
+  }
+  if (!is_stuck) return;
+  const bool is_job = wait.request == Request::job;
+  count(is_job ? "check.stuck_queue" : "check.stuck_client");
+  if (wait.explained_at >= asked_at - limit / 2) return;
+  constexpr std::array names{"a write to", "a commit for", "the oldest record of",
+                             "the newest record of"};
+  const std::string what =
+      is_job ? "the next job"
+             : fmt::format("{} {}-{}", names.at(static_cast<std::size_t>(wait.request)),
+                           wait.subject.topic, wait.subject.partition);
+  violate("a stuck client has a finding that names the cause",
+          fmt::format("on node {}, {} takes {} s, with {}", node.host.id, what,
+                      (asked_at - wait.since) / 1s, describe_findings(all)));
+}
+
+void Diagnoses::examine(Node& node) {
+  const Time asked_at = scheduler().now();
+  const std::uint32_t session = node.session();
+  // A wait that ends during the diagnosis is erased, or begins again.
+  const auto long_waits = [&] {
+    std::vector<Wait*> found;
+    for (auto* const waits : {&waits_, &job_waits_}) {
+      const auto own = waits->find(node.host.id);
+      if (own != waits->end() && own->second.session == session && node.session() == session &&
+          asked_at >= own->second.since + limit / 2)
+        found.push_back(&own->second);
+    }
+    return found;
+  };
+  if (long_waits().empty()) return;
+  const stream::Findings all = diagnose_on(node);
+  for (Wait* const wait : long_waits()) judge(node, *wait, all, asked_at);
 }
 
 void Diagnoses::watch() {
   for (Node& node : world_.nodes) {
     scheduler().spawn(*simos::this_thread->process, [this, &node] {
-      for (;; scheduler().sleep(2s)) {
-        const auto wait = waits_.find(node.host.id);
-        if (wait == waits_.end()) continue;
-        // The client is paused with its broker.
-        if (node.is_paused()) wait->second.since = scheduler().now();
-        if (wait->second.session == node.session() &&
-            scheduler().now() >= wait->second.since + limit / 2)
-          examine(node);
-      }
+      for (;; scheduler().sleep(2s)) examine(node);
     });
   }
-  for (;; scheduler().sleep(100ms)) sample_faults();
+  for (;; scheduler().sleep(100ms)) {
+    sample_faults();
+    restart_idle_waits();
+  }
 }
 
 bool Diagnoses::is_lasting(const stream::Finding& finding) const {
@@ -190,7 +233,8 @@ bool Diagnoses::is_lasting(const stream::Finding& finding) const {
   // The last two are about the application. Its groups commit only now and then, and its workers
   // fail enough jobs to fill their small queue.
   return (finding.check == "kept-copies" && has_lost_data) ||
-         (finding.check == "damaged" && world_.ledger.has_excuses()) ||
+         (finding.check == "damaged" && has_lost_records(finding.scope.topic)) ||
+         (finding.check == "upgrade-held" && world_.upgrade.may_be_held()) ||
          finding.check == "never-committed" ||
          (finding.check == "queue-full" && world_.features.queues && world_.clients_write);
 }
@@ -200,6 +244,10 @@ std::string Diagnoses::any_finding() {
     stream::Findings all = diagnose_on(node);
     std::erase_if(all, [this](const stream::Finding& one) { return is_lasting(one); });
     if (!all.empty()) return fmt::format("node {} has {}", node.host.id, describe_findings(all));
+    std::string problem;
+    if (world_.features.level_holders != 0)
+      node.call([&](stream::Broker& broker) { problem = world_.upgrade.problem_on(broker); });
+    if (!problem.empty()) return fmt::format("node {} has {}", node.host.id, problem);
   }
   return {};
 }

@@ -155,6 +155,7 @@ void Ledger::undo_deletions() {
 }
 
 std::set<RecordId> Ledger::excuse(PartitionId in, std::int64_t begin, std::int64_t end) {
+  partitions_[in].excused_end = std::max(partitions_[in].excused_end, end);
   std::set<RecordId> excused;
   for (RecordId id = 0; id < records_.size(); ++id) {
     Record& record = records_[id];

@@ -28,6 +28,7 @@ class Ledger {
     std::int64_t synced_end = 0;   // after its last transactional record
     std::int64_t lost_end = 0;     // of the records that a power loss may have taken
     std::int64_t acknowledged_end = 0;
+    std::int64_t excused_end = 0;  // of the offsets that may have become unreadable
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
     stream::TopicPartition address() const { return {topic.name, index}; }

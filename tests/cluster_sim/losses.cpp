@@ -32,7 +32,7 @@ void replace_disk(Node& node, const fs::path& copy) {
 bool wipe_disk(Scene& scene) {
   if (!scene.world.repairs.lose_disk(scene.node)) return false;
   wipe(scene.node);
-  return true;
+  return scene.world.repairs.is_wiped = true;
 }
 
 // Its replicas count as damaged, and are rebuilt when it works again.
@@ -227,6 +227,7 @@ bool restore(Scene& scene) {
   ++world.era;  // for the clients that have begun meanwhile
   world.topics = copy->topics;
   world.queue.drop_promises();
+  world.upgrade.see_restore(copy->kind == Copy::Kind::backup);
   world.repairs.has_lost_disk = world.repairs.is_restoring = true;
   world.has_disk_copy = false;
   if (!copy->has_archived_records) note_restored_archive(world);

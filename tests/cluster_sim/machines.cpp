@@ -45,6 +45,7 @@ Machines::Machines(const Plan& plan, fs::path directory)
                         .auto_move_bytes_per_second = sizes.auto_move_bytes_per_second,
                         .snapshot_spread = sizes.snapshot_spread};
     if (features.self_healing) added.membership->heal_after = 10s;
+    added.membership->auto_upgrade = !features.holds_level(number);
   }
 }
 

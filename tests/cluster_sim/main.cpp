@@ -22,7 +22,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --seed S        the first seed (1)
   --seeds N       how many seeds to run (1)
   --seconds N     instead, run seeds for so long, and name the situations that none has reached
-  --with A,B      give every seed these features: archive, queues, write-caching
+  --with A,B      give every seed these features: archive, held-level, queues, write-caching
   --scenario NAME instead, measure one of: slow-disk, hung-disk, dead-disk, healing, equally-slow,
                   cut-off, fail-over, fail-over-1000, slow-catch-up, large-batch, hung-follower,
                   wrong-clock, clock-jump, restore, backup-yields, old-sole-voter, disk-model,

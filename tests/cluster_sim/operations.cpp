@@ -246,6 +246,8 @@ ActionTable operator_actions() {
           {"rotate_key", rotate_key},
           {"wrong_key", use_wrong_key},
           {"import", import_broker},
+          {"finish_upgrade",
+           [](Scene& s) { return s.world.upgrade.request(pick_number(s.random, 0, 5000) * 1ms); }},
           {"claim", [](Scene& s) { return await(20s, [&] { return claim_store(s.world); }); }},
           {"prune", prune}};
 }

@@ -25,6 +25,8 @@ class Planner {
     const int episodes = pick<int>(random_, {2, 2, 3});
     const int stormy = pick_number(random_, 1, episodes);
     for (int number = 1; number <= episodes; ++number) number == stormy ? storm() : episode();
+    if (queues_ && chance()) add(chance() ? "delay_jobs" : "block_dead_letters", 1, 0s);
+    if (features_.is_cluster && has("held-level", 6)) hold_level();
     return plan_;
   }
 
@@ -41,7 +43,7 @@ class Planner {
     drawn.nodes =
         archive_ ? pick_number(random_, 3, 5) : pick<int>(random_, {1, 1, 2, 3, 3, 3, 3, 4, 5, 5});
     if (is_busy_) drawn.nodes = pick<int>(random_, {3, 3, 3, 4});
-    drawn.is_cluster = drawn.nodes > 1 || chance(4);
+    drawn.is_cluster = drawn.nodes > 1 || has("held-level", 4);
     if (drawn.nodes >= 3 && !archive_ && chance()) drawn.fragile_node = any_node();
     drawn.archive_faults = archive_;
     drawn.write_caching = has("write-caching", is_busy_ ? 8 : 3);
@@ -134,6 +136,16 @@ class Planner {
   }
   void add(std::string_view action, int node) { add(action, node, any_pause()); }
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
+
+  // If the plan has no request, the final audit makes it.
+  void hold_level() {
+    features_.level_holders = chance() ? 1u << any_node() : (2u << features_.nodes) - 2;
+    if (chance(5)) return;
+    add("finish_upgrade", 1, 0s);
+    std::vector<Step>& steps = plan_.steps;
+    const int place = pick_number(random_, 1, static_cast<int>(steps.size()) - 1);
+    std::rotate(steps.begin() + place, steps.end() - 1, steps.end());
+  }
 
   void aim_last_step() {
     Actions cues{"", "request.produce", "request.offset"};
@@ -430,6 +442,7 @@ std::string Features::describe() const {
   add(fetch_sessions, "fetch sessions");
   add(trims, "frequent DeleteRecords");
   add(self_healing, "self-healing");
+  add(level_holders != 0, "held level");
   add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {
     text += fmt::format("; {}: {} partitions, RF {}, W {}, segment.bytes {}", topic.name,

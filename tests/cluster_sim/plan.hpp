@@ -12,7 +12,7 @@
 namespace varve::cluster_sim {
 
 // What a seed must have, instead of drawing it by chance.
-inline constexpr std::array switch_names{"archive", "queues", "write-caching"};
+inline constexpr std::array switch_names{"archive", "held-level", "queues", "write-caching"};
 using Switches = std::set<std::string>;
 
 struct Topic {
@@ -73,8 +73,11 @@ struct Features {
   std::vector<Topic> topics{};
   bool write_caching = false;
   Sizes sizes{};
-  bool is_light = false;  // for a scenario: few clients, and no checks that read the disks
+  bool is_light = false;       // for a scenario: few clients, and no checks that read the disks
+  unsigned level_holders = 0;  // a bit for each node, by its number, with auto_upgrade off
 
+  bool holds_level(int node) const { return (level_holders & (1u << node)) != 0; }
+  bool has_share_consumer(int node) const { return share_group && node <= 2; }
   std::string describe() const;
 };
 

@@ -1,5 +1,6 @@
 #include "cluster_sim/queues.hpp"
 
+#include "cluster_sim/actions.hpp"
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/world.hpp"
 #include "stream/api/service.hpp"
@@ -32,8 +33,9 @@ Result<void> QueueLedger::work_on(Ledger& ledger, stream::ShareConsumer& consume
                                                     message.record.offset.value);
   Random& random = scheduler().random();
   const bool always_fails = id % 16 == 0;
-  if (!always_fails && !random.one_in(6)) {
-    const bool rejects = random.one_in(8);
+  const bool is_frozen = now < frozen_until_;
+  if (is_frozen ? freeze_ == Freeze::reject : !always_fails && !random.one_in(6)) {
+    const bool rejects = is_frozen || random.one_in(8);
     (rejects ? job.may_be_rejected : job.may_be_accepted) = true;
     VARVE_TRY(consumer.acknowledge(
         message.location(), rejects ? stream::Disposition::reject : stream::Disposition::accept));
@@ -42,12 +44,14 @@ Result<void> QueueLedger::work_on(Ledger& ledger, stream::ShareConsumer& consume
     count(rejects ? "client.rejected" : "client.shared");
     return {};
   }
-  const bool has_own_delay = random.one_in(3);
-  VARVE_TRY(has_own_delay ? consumer.release_after(message.location(), job_delay)
+  const bool has_own_delay = is_frozen || random.one_in(3);
+  const auto delay =
+      is_frozen ? std::chrono::ceil<std::chrono::milliseconds>(frozen_until_ - now) : job_delay;
+  VARVE_TRY(has_own_delay ? consumer.release_after(message.location(), delay)
                           : consumer.acknowledge(message.location(), stream::Disposition::release));
   VARVE_TRY(consumer.commit());
   job.released_delivery = delivery;
-  job.due = now + (has_own_delay ? job_delay : job_backoff * (delivery == 1 ? 1 : 2));
+  job.due = now + (has_own_delay ? delay : job_backoff * (delivery == 1 ? 1 : 2));
   count("client.delayed");
   return {};
 }
@@ -90,18 +94,48 @@ void notice_full_queue(stream::Broker& broker) {
 
 namespace {
 
-void configure_queue(World& world, int waiting_max) {
+void configure_queue(World& world, int waiting_max, int locks_max = 2000) {
   require_success(world, "configuring the share group", [&](stream::Broker& broker) {
     return broker.configure_group(
         "workers", {{"errors.deadletterqueue.topic.name", dead_letter_topic},
                     {"share.delivery.count.limit", std::to_string(job_deliveries_max)},
                     {"share.partition.max.waiting.records", std::to_string(waiting_max)},
+                    {"share.partition.max.record.locks", std::to_string(locks_max)},
                     {"share.redelivery.backoff.ms", std::to_string(job_backoff.count())},
                     {"share.redelivery.backoff.max.ms", std::to_string(2 * job_backoff.count())}});
   });
 }
 
+void limit_dead_letters(World& world, const char* bytes_max) {
+  require_success(world, "altering the dead-letter topic", [&](stream::Broker& broker) {
+    return broker.alter_topic(dead_letter_topic, {.config = {{"max.message.bytes", bytes_max}}});
+  });
+}
+
 }  // namespace
+
+// The first job that waits stops its partition, for longer than Diagnoses::limit.
+bool freeze_queue(Scene& scene, QueueLedger::Freeze how) {
+  World& world = scene.world;
+  const bool rejects = how == QueueLedger::Freeze::reject;
+  await_health(world);
+  if (rejects) limit_dead_letters(world, "1");
+  // At a held level, waiting jobs count as locks.
+  world.upgrade.may_be_held() ? configure_queue(world, 1, 1) : configure_queue(world, 1);
+  const Time until = scheduler().now() + job_delay + Diagnoses::limit + 10s;
+  world.queue.freeze(how, until);
+  scheduler().sleep(job_delay + 2s);  // for the jobs that were delayed before
+  // The next coordinator has to find the cause by itself.
+  if (scene.random.one_in(2)) {
+    Node& coordinator = world.aim.await_turn({.role = Role::coordinator});
+    coordinator.kill();
+    coordinator.start();
+  }
+  scheduler().sleep(std::max(Time(), until - scheduler().now()));
+  if (rejects) limit_dead_letters(world, "1048588");
+  configure_queue(world, jobs_waiting_max);
+  return true;
+}
 
 void set_up_queue(World& world) {
   const int replicas = std::min(3, world.features.nodes);

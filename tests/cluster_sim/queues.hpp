@@ -15,6 +15,13 @@ struct World;
 // What the workers have done with each record. It reports a contradiction with violate().
 class QueueLedger {
  public:
+  // What the workers do with every job.
+  enum class Freeze : std::uint8_t { delay, reject };
+
+  void freeze(Freeze how, Time until) {
+    freeze_ = how;
+    frozen_until_ = until;
+  }
   // Checks a delivery, and commits a verdict on it.
   Result<void> work_on(Ledger& ledger, stream::ShareConsumer& consumer,
                        const stream::SharedMessage& message, RecordId id);
@@ -38,6 +45,8 @@ class QueueLedger {
 
   std::map<RecordId, Job> jobs_;
   bool trusts_clocks_ = true;
+  Freeze freeze_{};
+  Time frozen_until_{};
 };
 
 // Counts the situation, if this node coordinates.

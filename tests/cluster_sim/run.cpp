@@ -56,6 +56,7 @@ bool needs_steady_nodes(std::string_view action) {
 
 void set_up(World& world) {
   await_health(world);
+  world.upgrade.hold();
   for (const Topic& topic : world.topics) {
     stream::TopicOptions options = options_of(topic);
     options.replicas = static_cast<std::uint32_t>(topic.replicas);
@@ -88,6 +89,8 @@ void run(const Plan& plan, const fs::path& directory) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, node.host.id));
     for (Node& one : world.nodes) one.note_syncing();
     if (needs_steady_nodes(step.action)) world.aim.disarm();
+    for (const Node& one : world.nodes)
+      if (one.answers() && !one.disk.is_full) world.causes.see_free_space(one.host.id);
     const Causes causes = world.causes;
     const Time began = scheduler().now();
     world.causes.see_action(step.action, node.host.id);
@@ -96,6 +99,7 @@ void run(const Plan& plan, const fs::path& directory) {
       count(fmt::format("step.{}", step.action));
     else if (scheduler().now() == began)
       world.causes = causes;  // its precondition has failed
+    if (step.action == "settle") world.causes.see_repair();
     scheduler().sleep(step.pause);
     is_untouched = is_untouched && step.action == "wait";
     if (is_untouched) require_no_finding(world, 0s);

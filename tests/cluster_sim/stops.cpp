@@ -30,11 +30,14 @@ bool has_leader_of(World& world, std::int32_t stream::ClusterView::*role) {
   return has;
 }
 
-// A quorum across such a link works, but owes no write within Progress::limit.
-bool has_crawling_link(const World& world) {
+// A quorum across such a link works, but owes no write within Progress::limit. One that leads to
+// the node to stop ends with it.
+bool has_crawling_link(const Scene& scene) {
+  const World& world = scene.world;
   return std::ranges::any_of(world.nodes, [&](const Node& from) {
     return std::ranges::any_of(world.nodes, [&](const Node& to) {
-      return simos::network().link(from.host.id, to.host.id).bytes_per_second < 100'000;
+      return &to != &scene.node &&
+             simos::network().link(from.host.id, to.host.id).bytes_per_second < 100'000;
     });
   });
 }
@@ -43,6 +46,7 @@ bool has_crawling_link(const World& world) {
 bool has_hidden_damage(Scene& scene) {
   const Repairs& repairs = scene.world.repairs;
   if (!repairs.has_lost_disk || repairs.lost_node == scene.node.host.id) return false;
+  if (repairs.is_wiped) return false;
   if (repairs.lost_node == 0) return true;
   const simos::Disk& disk = scene.world.node(repairs.lost_node).disk;
   return !disk.has_failed && !disk.fails_reads;
@@ -66,7 +70,7 @@ std::optional<cluster::StopCheck> ask_any_node(Scene& scene) {
 bool stop_if_allowed(Scene& scene) {
   constexpr const char* rule = "a node that may be stopped is not needed";
   World& world = scene.world;
-  if (!scene.node.answers() || world.repairs.may_lack_replicas() || has_crawling_link(world) ||
+  if (!scene.node.answers() || world.repairs.may_lack_replicas() || has_crawling_link(scene) ||
       has_hidden_damage(scene))
     return false;
   const auto check = ask_any_node(scene);

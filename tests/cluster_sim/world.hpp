@@ -9,6 +9,7 @@
 #include "cluster_sim/machines.hpp"
 #include "cluster_sim/progress.hpp"
 #include "cluster_sim/queues.hpp"
+#include "cluster_sim/upgrade.hpp"
 
 namespace varve::cluster_sim {
 
@@ -25,6 +26,7 @@ struct Copy {
 struct Repairs {
   bool has_lost_disk = false;
   int lost_node = 0;  // whose disk it is; 0: all, or none
+  bool is_wiped = false;
   bool is_restoring = false;
   bool needs_recovery = false;  // if partitions stay without a leader
   Time forced_recovery_at = simos::never;
@@ -57,6 +59,7 @@ struct World : Machines {
   Progress progress{*this};
   Diagnoses diagnoses{*this};
   Aim aim{*this};
+  Upgrade upgrade{*this};
   Causes causes;
   Repairs repairs;
 
