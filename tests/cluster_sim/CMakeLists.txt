@@ -27,6 +27,12 @@ varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim 
                 BRIEF --with write-caching --seed 2035 FULL --with write-caching --seed 2035 --seeds 2)
 varve_cluster_sim_test("queues and the archive keep their records" --with archive,queues --seed 1857)
 varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
+varve_cluster_sim_test("a queue with blocked dead letters has a finding at a held level"
+                       --with held-level,queues --seed 14 --steps 1,19
+                       --reach explained.dead-letters-blocked,explained.queue-full)
+varve_cluster_sim_test("the level rises under faults, and a full queue has a finding"
+                       --with held-level,queues --seed 8 --steps 1,19,28,24,25,26,27
+                       --reach client.upgrade_refused,explained.queue-full)
 varve_cluster_sim_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
 set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
