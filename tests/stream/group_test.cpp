@@ -39,6 +39,26 @@ TEST_CASE("groups: a membership is durable when its assignment is handed out") {
   CHECK(rig.ask(Heartbeat{suite::ref_of(member)}) == Errc::none);
 }
 
+TEST_CASE("groups: a generation that a full disk has refused is stored with its first commit") {
+  Rig rig;
+  rig.create();
+  const JoinResult old = suite::join(rig, suite::joining());
+  suite::sync(rig, old);
+  REQUIRE(comes_true([&] {  // until a write finds no space
+    rig.volume->fill_disk();
+    return rig.commit(suite::ref_of(old), 0) != Errc::none;
+  }));
+  JoinGroup again = suite::joining();
+  again.member.member_id = old.member_id;
+  const JoinResult current = suite::join(rig, again);
+  REQUIRE(suite::sync(rig, current).error == Errc::none);
+  rig.volume->clear_faults();
+  REQUIRE(rig.commit(suite::ref_of(current), 5) == Errc::none);
+  rig.cut_power();
+  CHECK(rig.commit(suite::ref_of(old), 1) == Errc::illegal_generation);
+  CHECK(rig.committed("g").offset == 5);
+}
+
 TEST_CASE("groups: only unused groups and offsets can be deleted") {
   Rig rig;
   suite::check_group_deletion(rig, *rig.broker);

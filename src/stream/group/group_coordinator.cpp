@@ -124,16 +124,22 @@ void GroupCoordinator::store_membership(Iterator entry, Store::Changes changes, 
   for (auto next = changes.begin(); next != changes.end();) {
     Store::Changes part;
     std::vector<std::string> members;
+    std::optional<KeyValue> group;
     for (std::size_t size = 0; next != changes.end() && size < part_bytes; ++next) {
       size += next->key.size() + (next->value ? next->value->size() : 0);
       if (auto key = GroupKey::decode(next->key); key && key->kind == GroupKey::Kind::member)
         members.push_back(std::move(key->member_id));
+      else
+        group = *next;
       part.push_back(std::move(*next));
     }
     ++entry->second.membership_writes;
-    auto finish = [this, entry, ids = std::move(members)](const Status& status) {
+    auto finish = [this, entry, ids = std::move(members),
+                   own = std::move(group)](const Status& status) {
       const std::lock_guard lock(mutex_);
       --entry->second.membership_writes;
+      const bool is_over = status.ok() || status.code == Errc::message_too_large;
+      if (own) entry->second.failed_group = is_over ? std::nullopt : own;
       // A member that is left out joins again after a restart, or its session ends.
       auto& failed = entry->second.failed_members;
       if (!status.ok() && failed.size() < context_.options.groups.members_max)
@@ -427,6 +433,9 @@ void GroupCoordinator::handle(CommitOffsets request, Done<ItemErrors> done) {
     entry->second.offsets.commit({kind, who.group, one.partition, request.producer.id},
                                  to_stored(request, one, *topic_id), changes);
   }
+  // After a restart, the generation before an unstored one could overwrite these offsets.
+  if (auto& failed = entry->second.failed_group; failed && entry->second.membership_writes == 0)
+    store_membership(entry, {*failed}, after);
   ++context_.counters.offset_commits;
   write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after, growth);
 }

@@ -81,6 +81,7 @@ class GroupCoordinator {
     GroupOffsets offsets{};
     std::size_t membership_writes = 0;       // in progress
     std::set<std::string> failed_members{};  // whose entries expire() writes again
+    std::optional<KeyValue> failed_group{};  // which the next commit of offsets writes again
     std::optional<Executor::Timer> timer{};
     std::uint64_t member_bytes = 0;
     std::size_t uncounted_changes = 0;  // since `member_bytes` was exact
