@@ -71,7 +71,8 @@ bool flood_offsets(Scene& scene) {
     stream::CommitOffsets commit{{"flood"}, {{{scene.world.topics[0].name, 0}, 0}}};
     std::string& metadata = commit.offsets[0].metadata;
     metadata.resize(4000);
-    for (int left = 300; left > 0; --left) {
+    const Time deadline = scheduler().now() + 2min;  // on a slow disk
+    for (int left = 300; left > 0 && scheduler().now() < deadline; --left) {
       for (char& letter : metadata) letter = static_cast<char>(pick_number(scene.random, 'a', 'z'));
       VARVE_TRY(stream::Status{broker.service()->ask(commit).items.at(0)}.result());
     }

@@ -22,6 +22,8 @@ void connect_checks(World& world) {
       if (world.features.is_light) return;
       if (event.name == "partition_recovered" || event.name == "producers_incomplete") ++world.era;
       if (event.name == "partition_recovered") world.ledger.undo_deletions();
+      if (event.name == "failed")
+        world.see_failed_log(node, fs::path(text_field(event, "log")).filename().native());
       world.causes.see_event(event, node.host.id);
       world.durability.see_event(event);
       world.progress.see_event(event);

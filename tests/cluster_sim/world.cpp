@@ -22,6 +22,19 @@ void World::lose_cache(Node& one) {
   if (one.membership) repairs.needs_recovery = true;
 }
 
+// Three or more replicas rebuild the failed one by themselves, and lose nothing.
+void World::see_failed_log(const Node& one, std::string_view folder) {
+  if (repairs.lost_node != one.host.id) return;
+  for (PartitionId id = 0; id < ledger.partitions().size(); ++id) {
+    const Ledger::Partition& partition = ledger.partitions()[id];
+    if (partition.topic.flush_ms == 0 || partition.topic.replicas >= 3 ||
+        !folder.starts_with(partition.name() + "."))
+      continue;
+    if (ledger.lose_cache(id, one.host.id, one.synced_until)) ++era;
+    if (one.membership) repairs.needs_recovery = true;
+  }
+}
+
 stream::TopicOptions options_of(const Topic& topic) {
   stream::TopicOptions options{.partitions = static_cast<std::uint32_t>(topic.partitions),
                                .write_quorum = static_cast<std::uint32_t>(topic.write_quorum)};

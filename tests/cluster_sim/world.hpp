@@ -51,6 +51,8 @@ struct World : Machines {
   fs::path folder_of(const fs::path& directory, PartitionId partition) const;
   // Call it before a power cut.
   void lose_cache(Node& one);
+  // After a failed sync, the log in that folder may have lost its cached records.
+  void see_failed_log(const Node& one, std::string_view folder);
 
   std::vector<Topic> topics;  // with their present settings
   Ledger ledger;
