@@ -232,7 +232,8 @@ bool Diagnoses::is_lasting(const stream::Finding& finding) const {
       });
   // The last two are about the application. Its groups commit only now and then, and its workers
   // fail enough jobs to fill their small queue.
-  return (finding.check == "kept-copies" && has_lost_data) ||
+  return ((finding.check == "kept-copies" || finding.check == "journal-damaged") &&
+          has_lost_data) ||
          (finding.check == "damaged" && has_lost_records(finding.scope.topic)) ||
          (finding.check == "upgrade-held" && world_.upgrade.may_be_held()) ||
          finding.check == "never-committed" ||

@@ -1,3 +1,4 @@
+#include "stream/health/diagnosis.hpp"
 #include "stream/rig.hpp"
 
 namespace varve::stream {
@@ -55,6 +56,8 @@ TEST_CASE("journal: damage takes only the partitions offline that need it") {
   CHECK(rig.produce(batch_of({"other"}), {"t", 1}).status.ok());
   CHECK(events->count("partition_offline") == 1);
   CHECK(events->count("journal_damaged") == (deleted ? 0 : 1));
+  CHECK(std::ranges::count(known_findings(rig.service()), "journal-damaged", &Finding::check) ==
+        (deleted ? 0 : 1));
 }
 
 }  // namespace

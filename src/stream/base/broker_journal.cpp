@@ -29,7 +29,7 @@ class JournalMeter final : public SpaceMeter {
 
 Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   const std::lock_guard lock(mutex_);
-  if (journal_ || damaged_) return journal_;
+  if (journal_ || damage_) return journal_;
   // Outside a directory, a program that opens a partition's log could not find the journal.
   const bool is_on =
       context.options.journal_bytes != 0 && context.volume->describe().starts_with('/');
@@ -47,11 +47,15 @@ Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
     journal_ = *opened;
     is_open_ = true;
   } else if (opened.error() == varve::Errc::corrupt) {
-    damaged_ = true;
+    static constexpr Check damaged{"journal-damaged", Severity::warning};
+    static constexpr const char* remedy =
+        "once all partitions are online, stop the broker and delete the folder _journal";
+    damage_.emplace(context.findings, [](Findings& all) {
+      all.emplace_back(damaged, "the journal is damaged, so writes to many partitions are slower",
+                       remedy);
+    });
     context.log(LogLevel::error, "journal_damaged",
-                {{"error", detail::without_advice(opened.error()).context() +
-                               "; once all partitions are online, stop the broker and delete "
-                               "the folder _journal"}});
+                {{"error", detail::without_advice(opened.error()).context() + "; " + remedy}});
   } else if (opened.error() != varve::Errc::no_space) {
     return opened;
   }

@@ -4,8 +4,10 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
+#include "stream/base/finding_board.hpp"
 #include "varve/export.hpp"
 #include "varve/journal.hpp"
 
@@ -40,7 +42,7 @@ class VARVE_EXPORT BrokerJournal {
   std::mutex mutex_;
   std::shared_ptr<Journal> journal_;
   std::atomic<bool> is_open_{false};
-  bool damaged_ = false;
+  std::optional<FindingSource> damage_;
 };
 
 }  // namespace varve::inline v0::stream
