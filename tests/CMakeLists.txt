@@ -39,7 +39,10 @@ if(CMAKE_CXX_FLAGS MATCHES "-DVARVE_SHARED" AND NOT BUILD_SHARED_LIBS AND NOT VA
   set(archives "")
   foreach(library IN ITEMS varve ${libraries} varve_cli_parts)
     if(TARGET ${library})
-      list(APPEND archives "$<TARGET_FILE:${library}>")
+      get_target_property(type ${library} TYPE)
+      if(type STREQUAL "STATIC_LIBRARY")
+        list(APPEND archives "$<TARGET_FILE:${library}>")
+      endif()
     endif()
   endforeach()
   add_test(NAME "packages: each library exports what the others call"
