@@ -136,6 +136,25 @@ TEST_CASE("consumer groups: a write that a full disk refuses leaves no second ow
   CHECK(rig.ask(DescribeGroup{"g"}).members.size() == 1);
 }
 
+TEST_CASE("consumer groups: members that a full disk has refused are stored with a commit") {
+  Rig rig;
+  rig.create();
+  GroupConsumer a(rig, "g", "a", {"t"});
+  GroupConsumer b(rig, "g", "b", {"t"});
+  REQUIRE(a.comes_to_own(1));
+  REQUIRE(comes_true([&] {  // until a write finds no space
+    rig.volume->fill_disk();
+    return rig.commit(a.next.member, 0) != Errc::none;
+  }));
+  REQUIRE(a.send_epoch(ConsumerHeartbeat::leaving) == Errc::none);
+  REQUIRE(b.comes_to_own(1));
+  rig.volume->clear_faults();
+  REQUIRE(rig.commit(b.next.member, 5) == Errc::none);
+  rig.cut_power();
+  CHECK(rig.commit(a.next.member, 1) == Errc::unknown_member_id);
+  CHECK(rig.committed("g").offset == 5);
+}
+
 TEST_CASE("consumer groups: a pattern keeps its topics through a restart") {
   Rig rig;
   rig.create();

@@ -59,6 +59,23 @@ TEST_CASE("groups: a generation that a full disk has refused is stored with its 
   CHECK(rig.committed("g").offset == 5);
 }
 
+TEST_CASE("groups: a commit that fits is refused while its generation does not") {
+  Rig rig;
+  rig.create();
+  const JoinResult old = suite::join(rig, suite::joining());
+  suite::sync(rig, old);
+  rig.volume->fill_disk();
+  REQUIRE(rig.commit(suite::ref_of(old), 0) == Errc::none);  // in space that the log has reserved
+  JoinGroup again = suite::joining();
+  again.member.member_id = old.member_id;
+  again.protocols.at(0).metadata = std::string(900'000, 'm');
+  const JoinResult current = suite::join(rig, again);
+  REQUIRE(suite::sync(rig, current).error == Errc::none);
+  CHECK(rig.commit(suite::ref_of(current), 5) != Errc::none);
+  rig.volume->clear_faults();
+  CHECK(rig.commit(suite::ref_of(current), 5) == Errc::none);
+}
+
 TEST_CASE("groups: only unused groups and offsets can be deleted") {
   Rig rig;
   suite::check_group_deletion(rig, *rig.broker);

@@ -101,8 +101,8 @@ void GroupCoordinator::expire() {
       write(entry, std::move(changes), std::move(report), after);
     }
     recount_members(entry);
-    if (auto& failed = entry->second.failed_members; !failed.empty()) {
-      entry->second.group.mark_unstored(std::exchange(failed, {}));
+    if (const auto& failed = entry->second.failed_members; !failed.empty()) {
+      entry->second.group.mark_unstored(failed);
       changed(entry, after);
     }
     if (entry->second.group.changed_ms() <= context_.expiry_ms() - linger.count())

@@ -142,11 +142,34 @@ void GroupCoordinator::store_membership(Iterator entry, Store::Changes changes, 
       if (own) entry->second.failed_group = is_over ? std::nullopt : own;
       // A member that is left out joins again after a restart, or its session ends.
       auto& failed = entry->second.failed_members;
-      if (!status.ok() && failed.size() < context_.options.groups.members_max)
+      if (is_over)
+        for (const std::string& id : ids) failed.erase(id);
+      else if (failed.size() < context_.options.groups.members_max)
         failed.insert(ids.begin(), ids.end());
     };
     write(entry, std::move(part), std::move(finish), after);
   }
+}
+
+// After a restart, the members of an earlier generation could overwrite a commit that was stored
+// without its own. So this writes a refused membership again, and `done` fails unless that works.
+Done<Status> GroupCoordinator::require_stored_membership(Iterator entry, Done<Status> done,
+                                                         Deferred& after) {
+  Entry& state = entry->second;
+  if (state.membership_writes == 0 && state.has_unstored_membership()) {
+    if (state.failed_group) store_membership(entry, {*state.failed_group}, after);
+    state.group.mark_unstored(state.failed_members);
+    changed(entry, after);
+  }
+  if (state.membership_writes == 0) return done;
+  return [this, group = entry->first, done = std::move(done)](Status status) {
+    std::unique_lock lock(mutex_);
+    const auto found = entries_.find(group);
+    if (status.ok() && found != entries_.end() && found->second.has_unstored_membership())
+      status = {Errc::storage_error, "the group's membership could not be stored"};
+    lock.unlock();
+    done(std::move(status));
+  };
 }
 
 // The next coordinator must know every epoch and partition that a member has been given.
@@ -433,11 +456,10 @@ void GroupCoordinator::handle(CommitOffsets request, Done<ItemErrors> done) {
     entry->second.offsets.commit({kind, who.group, one.partition, request.producer.id},
                                  to_stored(request, one, *topic_id), changes);
   }
-  // After a restart, the generation before an unstored one could overwrite these offsets.
-  if (auto& failed = entry->second.failed_group; failed && entry->second.membership_writes == 0)
-    store_membership(entry, {*failed}, after);
+  auto reply =
+      require_stored_membership(entry, reply_items(std::move(result), std::move(done)), after);
   ++context_.counters.offset_commits;
-  write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after, growth);
+  write(entry, std::move(changes), std::move(reply), after, growth);
 }
 
 // It waits for commits in progress: a partition's next owner must see those of the previous one.

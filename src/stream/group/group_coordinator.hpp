@@ -80,12 +80,14 @@ class GroupCoordinator {
     IdBudget::Charge charge;
     GroupOffsets offsets{};
     std::size_t membership_writes = 0;       // in progress
-    std::set<std::string> failed_members{};  // whose entries expire() writes again
+    std::set<std::string> failed_members{};  // whose entries a commit or expire() writes again
     std::optional<KeyValue> failed_group{};  // which the next commit of offsets writes again
     std::optional<Executor::Timer> timer{};
     std::uint64_t member_bytes = 0;
     std::size_t uncounted_changes = 0;  // since `member_bytes` was exact
     std::uint64_t reserved_bytes = 0;   // for the commits in progress
+
+    bool has_unstored_membership() const { return failed_group || !failed_members.empty(); }
   };
   using Entries = std::map<std::string, Entry, std::less<>>;
   using Iterator = Entries::iterator;
@@ -100,6 +102,7 @@ class GroupCoordinator {
   static void update_charge(Iterator entry);
   void changed(Iterator entry, Deferred& after);
   void store_membership(Iterator entry, Store::Changes changes, Deferred& after);
+  Done<Status> require_stored_membership(Iterator entry, Done<Status> done, Deferred& after);
   template <class Reply>
   void reply_when_stored(Iterator entry, Reply reply, Reply failure, Done<Reply> done,
                          Deferred& after);
