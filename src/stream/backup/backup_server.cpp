@@ -31,12 +31,14 @@ Error archive_unavailable(const std::string& cause) {
 // A temporary copy must not cost producers their space. The sender retries this too.
 Result<void> check_space_for_copy(const Context& context, std::uint64_t size) {
   const std::int64_t left = context.disk->available_on_volume();
+  constexpr std::uint64_t margin_bytes_max = std::uint64_t{4} << 30;
+  const std::uint64_t needed = size + std::min(size, margin_bytes_max);
   // They have none to lose on a full disk, which must not prevent a backup.
-  if (left <= 0 || context.disk->is_full() || std::cmp_less_equal(size, left / 2)) return {};
+  if (left <= 0 || context.disk->is_full() || std::cmp_less_equal(needed, left)) return {};
   return Error(Errc::request_timed_out,
-               fmt::format("its leader needs twice {} bytes of free disk space for a temporary "
-                           "copy; free some there, see 'varve disk'",
-                           size));
+               fmt::format("its leader needs {} bytes of free disk space for a temporary copy; "
+                           "free some there, see 'varve disk'",
+                           needed));
 }
 
 void list_archived(const BackupStep& step, const PartitionView& view,
