@@ -94,7 +94,7 @@ TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", 
   CHECK_THAT(described.out, Catch::Contains(R"("held_back":1)"));
   CHECK(described.err.empty());
   CHECK(ask(group).err.empty());
-  CHECK(ask({"consume", "t"}).err.empty());
+  CHECK_THAT(ask({"consume", "t"}).err, Catch::Contains("stopped before the end of topic 't'"));
   CHECK(waiting.errors().empty());
 
   clock->seconds += 40;

@@ -524,8 +524,7 @@ Exit TopicReader::run(const Connection& connection) {
       done && !request_.follow && finished() && printer_.printed() != request_.max;
   const Result<void> committed = commit();
   close();
-  if (is_at_end && !request_.uncommitted)
-    warn_of_open_transactions(connection, until_, "--uncommitted");
+  if (is_at_end && !request_.uncommitted) tell_of_early_stop(connection, until_, "--uncommitted");
   Exit exit = done ? Exit::ok : fail_request(done.error());
   if (met_damage_) exit = Exit::corrupt;
   if (!committed) exit = fail_request(committed.error());

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <limits>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "cli/readings.hpp"
 #include "damage.hpp"
 #include "diagnosis.hpp"
 #include "findings.hpp"
@@ -73,23 +75,11 @@ Result<Findings> transaction_findings_of(Connection connection,
   return std::move(response->findings);
 }
 
-}  // namespace
-
-PartitionOffsets held_back_in(const Client& client, const std::vector<std::string>& topics) {
-  Result<PartitionOffsets> positions = client.partitions(topics);
-  if (!positions || positions->empty()) return {};
-  for (auto& entry : *positions) entry.second = std::numeric_limits<std::int64_t>::max();
-  return find_held_back(for_probes(client.connection()), *positions);
-}
-
-std::set<std::string> warn_of_open_transactions(const Connection& connection,
-                                                const PartitionOffsets& positions,
-                                                std::string_view flag) {
-  if (positions.empty()) return {};
+std::set<std::string> show_findings_about(const Connection& connection,
+                                          const PartitionOffsets& held, std::string_view flag) {
   // The broker's check sends requests to all leaders, so it is not asked without a reason.
   std::set<std::string> topics;
-  for (const auto& [id, count] : find_held_back(for_probes(connection), positions))
-    topics.insert(id.topic);
+  for (const auto& [id, count] : held) topics.insert(id.topic);
   if (topics.empty()) return {};
   const std::string bypass = flag.empty() ? "" : fmt::format(", or add {}", flag);
   const Result<Findings> findings = transaction_findings_of(connection, topics);
@@ -111,6 +101,37 @@ std::set<std::string> warn_of_open_transactions(const Connection& connection,
       warned = topics;
   }
   return warned;
+}
+
+}  // namespace
+
+PartitionOffsets held_back_in(const Client& client, const std::vector<std::string>& topics) {
+  Result<PartitionOffsets> positions = client.partitions(topics);
+  if (!positions || positions->empty()) return {};
+  for (auto& entry : *positions) entry.second = std::numeric_limits<std::int64_t>::max();
+  return find_held_back(for_probes(client.connection()), *positions);
+}
+
+std::set<std::string> warn_of_open_transactions(const Connection& connection,
+                                                const PartitionOffsets& positions,
+                                                std::string_view flag) {
+  if (positions.empty()) return {};
+  return show_findings_about(connection, find_held_back(for_probes(connection), positions), flag);
+}
+
+void tell_of_early_stop(const Connection& connection, const PartitionOffsets& ends,
+                        std::string_view flag) {
+  if (ends.empty()) return;
+  const PartitionOffsets held = find_held_back(for_probes(connection), ends);
+  const std::set<std::string> warned = show_findings_about(connection, held, flag);
+  std::map<std::string, std::uint64_t> unread;
+  for (const auto& [id, count] : held)
+    if (!warned.contains(id.topic)) unread[id.topic] += static_cast<std::uint64_t>(count);
+  for (const auto& [topic, count] : unread)
+    complain(
+        fmt::format("stopped before the end of topic '{}': an open transaction holds back {}; "
+                    "read again after it has ended, or add {}",
+                    topic, counted(count, "offset"), flag));
 }
 
 }  // namespace varve::cli

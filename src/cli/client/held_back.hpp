@@ -20,4 +20,9 @@ std::set<std::string> warn_of_open_transactions(const Connection& connection,
                                                 const PartitionOffsets& positions,
                                                 std::string_view flag = {});
 
+// For a command that has read up to `ends`, and exits. It also names the topics that have more, but
+// no finding yet.
+void tell_of_early_stop(const Connection& connection, const PartitionOffsets& ends,
+                        std::string_view flag);
+
 }  // namespace varve::cli

@@ -243,7 +243,7 @@ class Changes(GatewayTest):
 
     def test_abort_with_the_command(self):
         self.open_transaction()
-        self.assertNotIn("late", self.command("consume", self.name).stdout)
+        self.assertIn("holds back 2 offsets", self.command("consume", self.name).stderr)
         self.command("transaction", "abort", self.name, "--dry-run")
         self.command("transaction", "abort", self.name, user="alice", status=3)
         listed = json.loads(self.command("transaction", "list", "--json").stdout)
