@@ -16,8 +16,9 @@ void HealthWatch::tick() {
   own.is_opening = !has_caught_up_ && replicas_.is_opening();
   own.findings = findings_;
   if (core_.ready)  // it may have become so since they were collected
-    std::erase_if(own.findings,
-                  [](const stream::Finding& one) { return one.check == stream::checks::starting; });
+    std::erase_if(own.findings, [](const stream::Finding& one) {
+      return one.check == stream::checks::starting.name;
+    });
   clock_.describe(own);
   // Every start catches up, and a full disk has its own events.
   const bool is_quiet = own.health == Health::catching_up || own.health == Health::disk_full;
