@@ -56,11 +56,12 @@ TEST_CASE("shared flush: a write-back that falls behind syncs logs in parallel",
   std::atomic<bool> armed{false};
   std::atomic<bool> filled{false};
   std::atomic<int> syncs{0};
+  std::atomic<bool> waited{false};
   std::atomic<bool> overlapped{false};
   const auto hook = [&](StorageOp op, std::string_view) {
     if (op != StorageOp::sync || !armed) return;
     const int number = ++syncs;
-    if (number == 1) (void)comes_true([&] { return filled.load(); });
+    if (number == 1) waited = comes_true([&] { return filled.load(); });
     if (number == 2) overlapped = comes_true([&] { return syncs > 2; });
   };
   const auto journal =
@@ -79,10 +80,12 @@ TEST_CASE("shared flush: a write-back that falls behind syncs logs in parallel",
   }
   disks[9]->inject({.ops = {StorageOp::sync}});  // its record must stay in the journal
   armed = true;
-  const std::string value(4000, 'x');
+  // One block of the journal each. With two, it would fill up, and appends would sync their logs.
+  const std::string value(3000, 'x');
   for (Log& log : logs) REQUIRE(append_text(log, value, {}));
   filled = true;
   REQUIRE(journal->write_back());
+  CHECK(waited);
   CHECK(overlapped);
   for (const auto& disk : disks) REQUIRE(disk->cut_power({.keep = 0}));
   logs.clear();
