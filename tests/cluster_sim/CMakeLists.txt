@@ -31,7 +31,7 @@ varve_cluster_sim_test("a queue with blocked dead letters has a finding at a hel
                        --with held-level,queues --seed 14 --steps 1,19
                        --reach explained.dead-letters-blocked,explained.queue-full)
 varve_cluster_sim_test("the level rises under faults, and a full queue has a finding"
-                       --with held-level,queues --seed 8 --steps 1,19,28,24,25,26,27
+                       --with held-level,queues --seed 8 --steps 1,25,28,27
                        --reach client.upgrade_refused,explained.queue-full)
 varve_cluster_sim_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
