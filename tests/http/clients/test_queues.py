@@ -25,14 +25,14 @@ class QueueTest(GatewayTest):
         self.name = self.id().split(".")[-1]
         self.dead, self.queue = self.name + "-dead", "/v1/queues/" + self.name
 
-    def start(self, words, *command, user="admin"):
+    def start(self, words, *command, user="admin", **variables):
         login = {"VARVE_USER": user, "VARVE_PASSWORD": user + " secret",
                  "VARVE_BROKER": self.server.address}
         arguments = [*words.replace("NAME", self.name).split(), "--timeout", "1min"]
         process = self.enterContext(subprocess.Popen(
             [os.environ["VARVE"], *arguments, *(("--", *command) if command else ())], text=True,
-            env={**os.environ, **login}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE))
+            env={**os.environ, **login, **variables}, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(process.kill)
         return process
 
@@ -92,6 +92,13 @@ class Queues(QueueTest):
         self.assertIn("cannot run", self.varve("queue work NAME", "./missing", status=3))
         self.assertEqual(self.varve("queue work NAME --max 1", "printenv", "VARVE_JOB_DELIVERY"),
                          "1\n")
+
+    def test_a_job_does_not_get_the_variables_of_the_portable_launcher(self):
+        self.varve("queue create NAME")
+        self.produce(self.name, ["job"])
+        seen = self.varve("queue work NAME", "sh", "-c", "echo $OWN $ADDED $PORTABLE_VARVE_ADDED",
+                          OWN="own", ADDED="added", PORTABLE_VARVE_ADDED=":ADDED:")
+        self.assertEqual(seen, "own\n")
 
     def test_start_and_settings(self):
         self.create(self.name, 2)
