@@ -32,7 +32,7 @@ varve_cluster_sim_test("a queue with blocked dead letters has a finding at a hel
                        --reach explained.dead-letters-blocked,explained.queue-full)
 varve_cluster_sim_test("the level rises under faults, and a full queue has a finding"
                        --with held-level,queues --seed 8 --steps 1,25,28,27
-                       --reach client.upgrade_refused,explained.queue-full)
+                       --reach step.finish_upgrade,explained.queue-full)
 varve_cluster_sim_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
 set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
