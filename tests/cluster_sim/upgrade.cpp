@@ -74,7 +74,7 @@ void Upgrade::try_to_finish() {
       may_have_risen_ = could_have_risen;
       count("client.upgrade_refused");
     }
-    VARVE_TRY(level);
+    if (!level) return level.error();
     if (*level != stream::protocol_level_latest)
       violate("the level rises on request", fmt::format("the reply names level {}", *level));
     note(Detail::steps, "has finished the upgrade");

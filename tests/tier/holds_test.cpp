@@ -148,7 +148,7 @@ TEST_CASE("holds: a change of settings does not undo a deletion during a backup"
   hold_for_backup(site);
   site.delete_records(30);
   site.alter(Site::tiered("1000000"));
-  site.write("later", 1);  // the partition has the new settings
+  site.write("later", 1);                       // the partition has the new settings
   for (int starts = 0; starts < 2; ++starts) {  // the first one removes the deletion's pin
     site.stop();
     site.start();
