@@ -176,19 +176,24 @@ TEST_CASE("disk: callers share one listing of the holds, and syncs go on", "[str
   rig.create();
   rig.write_mib(1);
   REQUIRE(rig.back_up(BackupAction::prepare, "t") == Errc::none);
+  // A failed check can end the test, so none comes before the workers are released.
   device->delays_backups = true;
+  bool has_begun = true;
   for (int i = 0; i < callers; ++i) {
     rig.service().direct().describe_disk([&](const DiskReport&) { ++answered; });
-    CHECK(comes_true([&] { return device->delayed > 0; }));
+    has_begun = has_begun && comes_true([&] { return device->delayed > 0; });
   }
   std::atomic<bool> is_synced{false};
   rig.service().direct().produce(make_produce_request({"t", 0}, rig.quarter_mib, Ack::disk),
                                  [&](const ProduceResult&) { is_synced = true; });
-  CHECK(comes_true([&] { return is_synced.load(); }));
-  CHECK(device->delayed == 1);
+  const bool has_synced_meanwhile = comes_true([&] { return is_synced.load(); });
+  const int listings = device->delayed;
   device->delays_backups = false;
   device->delays_backups.notify_all();
   REQUIRE(comes_true([&] { return answered == callers && is_synced; }));
+  CHECK(has_begun);
+  CHECK(has_synced_meanwhile);
+  CHECK(listings == 1);
 }
 
 TEST_CASE("disk: an open transaction is listed, and never yields", "[stream][disk]") {
