@@ -16,6 +16,10 @@ function(varve_set_warnings target)
               -Wnon-virtual-dtor
               -Wold-style-cast)
   endif()
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND target STREQUAL "varve")
+    # See detail/base/mutex.hpp. The second one checks the order of the locks.
+    target_compile_options(${target} PRIVATE -Wthread-safety -Wthread-safety-beta)
+  endif()
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
     # Wrong about "literal" + std::string when optimizing: https://gcc.gnu.org/PR105651
     target_compile_options(${target} PRIVATE -Wno-restrict -Wno-stringop-overflow)

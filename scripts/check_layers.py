@@ -19,8 +19,8 @@ DETAIL = "include/varve/detail"
 # The core from the bottom up. A folder may include the folders before it.
 CORE = [
     *(f"{DETAIL}/{name}"
-      for name in ("base store index segment checkpoint manifest policy recovery state journal "
-                   "append compaction").split()),
+      for name in ("base store index segment checkpoint manifest policy recovery state version "
+                   "journal append compaction").split()),
     *(f"src/core/{name}"
       for name in "platform runtime storage append read maintenance admin log".split()),
 ]

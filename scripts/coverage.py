@@ -30,7 +30,7 @@ PARTS = {
         "include/varve/detail/append/group_commit.hpp",
         "include/varve/detail/segment/segment_space.hpp",
         "include/varve/detail/segment/segment_writer.hpp",
-        "src/core/maintenance/chores.cpp",
+        "src/core/maintenance/sealer.cpp",
     ],
     "recovery": [
         "include/varve/detail/recovery/damage.hpp",

@@ -33,7 +33,7 @@ std::optional<SegmentMeta> growing_meta(const SegmentList& list, Offset end, Fol
 
 std::vector<SegmentInfo> list_segments(const LogCore& core, Follower* follower) {
   const Offset end{core.visible_end(Visible::appended)};
-  const auto list = core.segments.list();
+  const auto list = core.current.list();
   std::vector<SegmentInfo> infos;
   infos.reserve(list->sealed.size() + 1);
   for (const SegmentMeta& meta : list->sealed) infos.push_back(meta.info());
@@ -70,7 +70,7 @@ Metrics collect_metrics(const LogCore& core, Follower* follower) noexcept {
   metrics.durable_offset = core.marks.durable.load(std::memory_order_acquire);
   metrics.end_offset = core.visible_end(Visible::appended);  // after it, so that it is no less
   (void)guarded([&] {
-    const auto list = core.segments.list();
+    const auto list = core.current.list();
     const auto growing = growing_meta(*list, {metrics.end_offset}, follower);
     metrics.segments = list->sealed.size() + (growing ? 1 : 0);
     metrics.bytes = growing ? growing->end_position : 0;

@@ -492,11 +492,11 @@ void detail::remove_log_files(StorageBackend& to) {
 }
 
 Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to,
-                                        const SnapshotOptions& options, std::mutex& giving,
+                                        const SnapshotOptions& options, Mutex& giving,
                                         Environment* environment) {
   const auto begin = std::chrono::steady_clock::now();
   auto report = [&] {
-    const std::lock_guard lock(giving);
+    const MutexLock lock(giving);
     return Snapshotter(from, to, options, environment).run([] { return Result<void>(); });
   }();
   if (options.logger == nullptr) return report;
@@ -512,7 +512,7 @@ Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to
 
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options) {
-  std::mutex nobody_gives;
+  Mutex nobody_gives;
   const auto view = ReplayedView::of(from);
   if (view && !view->damage)
     return detail::snapshot(*view->storage, to, options, nobody_gives, nullptr);

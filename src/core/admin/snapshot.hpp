@@ -1,8 +1,7 @@
 // Snapshots of a log that is open in this process.
 #pragma once
 
-#include <mutex>
-
+#include "varve/detail/base/mutex.hpp"
 #include "varve/environment.hpp"
 #include "varve/snapshot.hpp"
 
@@ -11,7 +10,7 @@ namespace varve::inline v0::detail {
 // As varve::snapshot(), with `giving` held while files are shared, but not while the logger hears
 // of it. The log's clock is that of `environment`; null: the system's.
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
-                                const SnapshotOptions& options, std::mutex& giving,
+                                const SnapshotOptions& options, Mutex& giving,
                                 Environment* environment);
 
 // ENOTEMPTY if `to` holds anything but a lock file.

@@ -4,9 +4,9 @@ target_sources(
   appender.cpp
   appender_background.cpp
   appender_flush.cpp
+  appender_pause.cpp
   appender_replicated.cpp
   appender_roll.cpp
   appender_space.cpp
-  appender_tail.cpp
   file_watch.cpp
   native_encoding.cpp)

@@ -14,24 +14,25 @@
 
 namespace varve::inline v0::detail {
 
-Appender::Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-                   const BatchEncoder& encoder, const LogEnd& end,
-                   std::shared_ptr<SegmentWriter> active, std::shared_ptr<SharedFlush> journal)
+Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
+                   const LogEnd& end, std::shared_ptr<SegmentWriter> active,
+                   std::shared_ptr<SharedFlush> journal)
     : core_(std::move(core)),
-      manifest_(std::move(manifest)),
+      versions_(versions),
       encoder_(encoder),
-      epoch_(manifest_->look([](const ManifestFacts& now) { return now.epoch(); })),
+      epoch_(core_->current.facts()->epoch()),
       has_policy_(core_->options.sync.every_bytes != 0 || core_->options.sync.every.count() > 0),
       end_(end),
       active_(std::move(active)),
-      as_closed_(manifest_->look([](const ManifestFacts& now) { return now.clean; })),
+      as_closed_(core_->current.facts()->clean),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
       policy_(core_->options, end.next_position),
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
-      allocator_(*core_,
-                 manifest_->look([](const ManifestFacts& now) { return now.next_segment_id; })),
-      flusher_(*core_, *manifest_, *this, mutex_, end.next_position, std::move(journal)) {}
+      allocator_(*core_, core_->current.facts()->next_segment_id),
+      flusher_(versions, *this, mutex_, end.next_position, std::move(journal)) {
+  versions.on_no_space([this] { discard_spare(); });
+}
 
 void Appender::on_work(std::function<void()> ahead, std::function<void()> chores) {
   const std::lock_guard lock(mutex_);
@@ -281,11 +282,7 @@ Result<void> Appender::check_offsets(std::uint64_t count) const {
 // The first append since the log was opened: from here on it is not cleanly closed any more.
 Result<void> Appender::begin_writing() {
   if (as_closed_) {
-    if (auto stored = manifest_->update([](Manifest& manifest) { manifest.clean = false; });
-        !stored) {
-      if (!is_transient(stored.error())) core_->fail(stored.error());
-      return stored.error();
-    }
+    VARVE_TRY(versions_.commit(FactsEdit{.clean = false}));
     as_closed_ = false;
   }
   if (active_) {

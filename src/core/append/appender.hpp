@@ -27,18 +27,14 @@
 #include "varve/detail/segment/segment_writer.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/detail/store/store.hpp"
+#include "varve/detail/version/edits.hpp"
+#include "varve/detail/version/version_set.hpp"
 #include "varve/options.hpp"
 #include "varve/record.hpp"
 #include "varve/replicator.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
-
-// A segment that was succeeded by another and is to be recorded as sealed.
-struct RolledSegment {
-  SegmentMeta meta{};
-  std::shared_ptr<SegmentWriter> writer{};
-};
 
 // The active segment, if it has records.
 struct Filling {
@@ -49,10 +45,13 @@ struct Filling {
 
 class Appender final : FlushSource {
  public:
-  // `active`: the segment to go on with, after a clean close; null otherwise. `encoder` outlives it.
-  Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-           const BatchEncoder& encoder, const LogEnd& end, std::shared_ptr<SegmentWriter> active,
+  // `active`: the segment to go on with, after a clean close; null otherwise. The references outlive it.
+  Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
+           const LogEnd& end, std::shared_ptr<SegmentWriter> active,
            std::shared_ptr<SharedFlush> journal);
+  Appender(const Appender&) = delete;
+  Appender& operator=(const Appender&) = delete;
+  ~Appender() { versions_.on_no_space(nullptr); }
 
   // Not for a replicated log: see append_entries().
   Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options);
@@ -76,17 +75,33 @@ class Appender final : FlushSource {
   // See Log::close_idle_files.
   void close_idle_files() noexcept;
 
-  // The end of the log while replace_tail() blocks appends. All of it is durable.
-  struct Tail {
-    LogEnd end{};
-    std::uint32_t epoch = 0;
-    std::vector<RolledSegment> unrecorded{};  // the rolled segments, then the active one
-    bool replaced = false;
+  // Blocks appends and syncs while it exists, so that an edit can move the log's end.
+  class Pause {
+   public:
+    Pause(Pause&&) noexcept = default;
+    Pause& operator=(Pause&&) = delete;
+    ~Pause();
+
+    const PausedEnd& end() const noexcept { return end_; }
+
+    // Lets other threads look at the appender again. Only for the thread that appends to a replica.
+    void allow_queries() { lock_.unlock(); }
+
+    // Makes appends continue where that committed edit has left the log.
+    void resume_after(const VersionEdit& edit, const Changes& changes) noexcept;
+
+   private:
+    friend class Appender;
+    explicit Pause(Appender& appender);
+
+    Appender& appender_;
+    GroupCommit::Lead lead_;
+    std::unique_lock<std::mutex> lock_;
+    PausedEnd end_{};
   };
 
-  // Syncs, then calls `change` while appends wait. If it sets `replaced`, the next append starts a
-  // new segment with its `end` and `epoch`, and an error fails the log.
-  Result<void> replace_tail(const std::function<Result<void>(Tail&)>& change);
+  // Makes all appends durable, and blocks later ones. The caller holds the change lock.
+  Result<Pause> pause();
 
   // Refuses all appends from now on and makes the rest durable.
   Result<void> close();
@@ -98,18 +113,6 @@ class Appender final : FlushSource {
 
   // Adds entries at the end, each as a frame of its own.
   Result<void> append_entries(std::span<const ReplicaEntry> entries);
-
-  // Where else appending is to go on.
-  struct NewEnd {
-    LogEnd end{};  // all before it is durable
-    std::shared_ptr<SegmentWriter> active{};
-    std::optional<Epoch> epoch{};  // of the last entry, if change_end() brought new ones
-  };
-
-  // Has `change` make the log end elsewhere, while nothing is flushed, and goes on there. Nobody
-  // appends meanwhile. A failure leaves a log that has failed, unless it is transient and `change`
-  // has not set `begun`.
-  Result<void> change_end(const std::function<Result<NewEnd>(bool& begun)>& change);
 
   // Opens a frame after the last entry: it tells where that ends, should it ever be damaged
   // itself. Whether one stands there.
@@ -129,14 +132,6 @@ class Appender final : FlushSource {
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
   void discard_spare() { allocator_.discard(); }
-  std::vector<RolledSegment> rolled() const;       // those not yet recorded, oldest first
-  void forget_rolled(std::size_t count) noexcept;  // the first ones are
-  std::size_t rolled_count() const noexcept {
-    return rolled_count_.load(std::memory_order_relaxed);
-  }
-  std::uint64_t rolled_bytes() const noexcept {
-    return rolled_bytes_.load(std::memory_order_relaxed);
-  }
   bool wants_sync() const;  // SyncPolicy::every_bytes is reached
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
@@ -165,10 +160,8 @@ class Appender final : FlushSource {
   Result<void> admit(const AppendOptions& options, std::span<const Record> records = {}) const;
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
-  void count_rolled() noexcept;
   Result<void> check_stored();
   Result<void> check_files();
-  void continue_at(NewEnd next) noexcept;
   LogEnd end_locked() const noexcept;
   void note_clock_behind(std::int64_t clock_ms) noexcept;
   [[gnu::cold]] Error fail_not_stored();
@@ -186,8 +179,9 @@ class Appender final : FlushSource {
   Result<void> roll_early(std::uint64_t body_bytes);
   Result<void> roll(std::uint64_t body_bytes = 0);
   Result<void> enlarge(std::uint64_t body_bytes);
-  void publish_active(std::shared_ptr<ActiveView> view, SegmentSet::Draft draft) noexcept;
-  void install(std::shared_ptr<SegmentWriter> next, SegmentList& list) noexcept;
+  void publish_active(const std::optional<RolledSegment>& previous,
+                      const std::shared_ptr<ActiveView>& view, CurrentVersion::Roll& roll) noexcept;
+  std::optional<RolledSegment> install(std::shared_ptr<SegmentWriter> next) noexcept;
   void open_frame() noexcept { active_->open_frame(fields(), sync_lag()); }  // the next one
   void seal_and_open_frame() noexcept;
   FrameFields fields() const noexcept;
@@ -210,7 +204,7 @@ class Appender final : FlushSource {
   void notice_flush(std::uint64_t position) noexcept override;
 
   const std::shared_ptr<LogCore> core_;
-  const std::shared_ptr<ManifestKeeper> manifest_;
+  VersionSet& versions_;
   const BatchEncoder& encoder_;
   std::atomic<std::uint32_t> epoch_;  // stored under the lock
   const bool has_policy_;             // SyncPolicy asks for a look at every append
@@ -227,9 +221,6 @@ class Appender final : FlushSource {
   std::int64_t skew_noticed_ms_ = no_time;       // now_ms_ when maintenance was last woken for skew
   Doorbell followers_{};                         // in other processes
   std::uint64_t idle_position_ = 0;              // the end at the last close_idle_files()
-  std::vector<RolledSegment> rolled_;
-  std::atomic<std::size_t> rolled_count_{0};
-  std::atomic<std::uint64_t> rolled_bytes_{0};
   WritePolicy policy_;
   WritePlan plan_;                                // of the last append that needed room
   std::atomic<std::uint64_t> written_bytes_min_;  // of that plan, for those without the lock
@@ -237,7 +228,7 @@ class Appender final : FlushSource {
   bool sync_noticed_ = false;  // since the last flush
   std::function<void()> call_ahead_;
   std::function<void()> call_chores_;
-  FileWatch files_{*core_, *manifest_};
+  FileWatch files_{*core_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_
   LogFlusher flusher_;

@@ -24,23 +24,9 @@ namespace varve::inline v0::detail {
   if (sync) call_chores_();
 }
 
-std::vector<RolledSegment> Appender::rolled() const {
+void Appender::wake_maintenance() {
   const std::lock_guard lock(mutex_);
-  return rolled_;
-}
-
-void Appender::forget_rolled(std::size_t count) noexcept {
-  const std::lock_guard lock(mutex_);
-  rolled_.erase(rolled_.begin(), rolled_.begin() + static_cast<std::ptrdiff_t>(count));
-  count_rolled();
-}
-
-// The caller holds mutex_.
-void Appender::count_rolled() noexcept {
-  std::uint64_t bytes = 0;
-  for (const RolledSegment& one : rolled_) bytes += one.meta.end_position;
-  rolled_bytes_.store(bytes, std::memory_order_relaxed);
-  rolled_count_.store(rolled_.size(), std::memory_order_relaxed);
+  if (call_chores_) call_chores_();
 }
 
 bool Appender::wants_sync() const {
@@ -79,7 +65,9 @@ SegmentMeta Appender::active_meta() const {
 
 SegmentMeta Appender::unrecorded_after(std::size_t rolled) const {
   const std::lock_guard lock(mutex_);
-  SegmentMeta meta = rolled_.size() > rolled ? rolled_[rolled].meta : active_->meta(false);
+  const auto version = core_->current.get();
+  SegmentMeta meta =
+      version->rolled.size() > rolled ? version->rolled[rolled].meta : active_->meta(false);
   meta.sealed = false;
   meta.end_offset = meta.base_offset;
   meta.end_sequence = meta.base_sequence;

@@ -26,7 +26,8 @@ void Appender::close_idle_files() noexcept {
   if (!lock || core_->closed.load()) return;
   const std::uint64_t end = end_position();
   const bool synced = unsynced_bytes() == 0 && flusher_.files().synced_position() == end;
-  if (std::exchange(idle_position_, end) != end || !synced || !rolled_.empty()) return;
+  if (std::exchange(idle_position_, end) != end || !synced || core_->current.rolled_count() != 0)
+    return;
   core_->storage->close_descriptors();
   files_.expire();
 }

@@ -1,10 +1,8 @@
-// Appender: stores the entries of a replicated log, and moves the end when they are truncated.
+// Appender: stores the entries of a replicated log.
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "append/appender.hpp"
-#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/entry_frame.hpp"
@@ -48,32 +46,6 @@ Result<void> Appender::append_entry(const ReplicaEntry& entry) {
     core_->counters.bytes_before_compression.add(made.native_bytes);
     core_->counters.bytes_after_compression.add(entry.body.size());
   }
-  return {};
-}
-
-Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun)>& change) {
-  const GroupCommit::Lead lead = flusher_.files().commit().become_leader();
-  {
-    const std::lock_guard lock(mutex_);
-    VARVE_TRY(flusher_.hold_end());
-  }
-  bool begun = false;
-  Result<NewEnd> changed = NewEnd{};
-  // A change that was begun must not be forgotten, not even for want of memory to go on.
-  if (!guarded([&] { changed = change(begun); }))
-    changed = Error(std::make_error_code(std::errc::not_enough_memory));
-  {
-    const std::lock_guard lock(mutex_);
-    if (!changed) {
-      if (!begun && is_transient(changed.error())) return changed.error();
-      core_->fail(changed.error());
-      return core_->failure.answer();
-    }
-    if (changed->epoch) epoch_.store(changed->epoch->value, std::memory_order_relaxed);
-    continue_at(*std::move(changed));
-  }
-  if (JournalMember* const member = flusher_.member()) member->release_if_unlisted();
-  mark_end();
   return {};
 }
 

@@ -17,23 +17,21 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
   VARVE_TRY(allocator_.prepare(body_bytes, plan_.first_pages));
 
   // All memory first: after the rename nothing may fail.
-  rolled_.reserve(rolled_.size() + 1);
   flusher_.files().reserve_roll();
-  auto view = std::make_shared<ActiveView>();
-  auto draft = core_->segments.draft();
+  const auto view = std::make_shared<ActiveView>();
+  CurrentVersion::Roll draft(core_->current);
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
-  install(std::move(next), *draft.list);
-  publish_active(std::move(view), std::move(draft));
+  publish_active(install(std::move(next)), view, draft);
   if (call_chores_) call_chores_();
-  return {};
+  return check_open();
 }
 
 // A segment is named after its first offset, which entries without records do not move: the next
 // one would have the same name. Where they fill a segment it gets a larger file instead, with the
 // same in it.
 Result<void> Appender::enlarge(std::uint64_t body_bytes) {
-  auto view = std::make_shared<ActiveView>();
-  auto draft = core_->segments.draft();
+  const auto view = std::make_shared<ActiveView>();
+  CurrentVersion::Roll draft(core_->current);
   asked_ = {};
   VARVE_TRY_ASSIGN(auto larger, allocator_.enlarge(*active_, body_bytes));
   // Before its open frame can prove the segment idle, because recovery then syncs no names.
@@ -45,16 +43,17 @@ Result<void> Appender::enlarge(std::uint64_t body_bytes) {
   open_frame();
   // Readers in other processes open the file again when the manifest changes.
   flusher_.files().note_new_file(nullptr);
-  publish_active(std::move(view), std::move(draft));
-  return {};
+  publish_active(std::nullopt, view, draft);
+  return check_open();
 }
 
 // Shows the new active segment to readers, in memory that was allocated before.
-void Appender::publish_active(std::shared_ptr<ActiveView> view, SegmentSet::Draft draft) noexcept {
-  *view = {active_->shared_file(), active_->index(), active_->id(), active_->base_offset(),
-           active_};
-  draft.list->active = std::move(view);
-  core_->segments.publish(std::move(draft));
+void Appender::publish_active(const std::optional<RolledSegment>& previous,
+                              const std::shared_ptr<ActiveView>& view,
+                              CurrentVersion::Roll& roll) noexcept {
+  *view = view_of(active_);
+  if (!guarded([&] { roll.publish(previous, view); }))
+    core_->fail(std::make_error_code(std::errc::not_enough_memory));
 }
 
 Result<void> Appender::roll_if_active(const SegmentWriter& segment) {
@@ -65,7 +64,8 @@ Result<void> Appender::roll_if_active(const SegmentWriter& segment) {
   return roll();
 }
 
-void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) noexcept {
+std::optional<RolledSegment> Appender::install(std::shared_ptr<SegmentWriter> next) noexcept {
+  std::optional<RolledSegment> previous;
   BeginBody begin{end_.next_position, end_.segment_id, end_.segment_end};
   FrameFields first{end_.next_offset, end_.next_sequence, now_ms_, epoch().value, 0};
   flusher_.files().note_new_file(active_ ? active_->shared_file() : nullptr);
@@ -74,10 +74,7 @@ void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) n
     active_->end(fields(), sync_lag());
     begin = {end_position(), active_->id(), active_->position().value};
     first = fields();
-    const SegmentMeta sealed = active_->meta(true);
-    list.sealed.push_back(sealed);
-    rolled_.push_back({sealed, std::move(active_)});
-    count_rolled();
+    previous = {active_->meta(true), active_};
     core_->counters.rolled.add(1);
   }
   next->begin(first, begin, flusher_.files().lag_to(begin.base_position + segment_header_bytes));
@@ -85,6 +82,7 @@ void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) n
   open_frame();
   asked_ = {};
   first_append_ms_.reset();
+  return previous;
 }
 
 bool Appender::wants_spare() const noexcept {

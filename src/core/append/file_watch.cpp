@@ -84,8 +84,8 @@ Result<void> FileWatch::check_sealed() {
 }
 
 Result<void> FileWatch::find_deleted_sealed() const {
-  const SegmentTable listed = manifest_.segments();
-  if (listed.empty() || !listed.front().sealed) return {};
+  const std::vector<SegmentMeta> listed = core_.current.get()->recorded();
+  if (listed.empty()) return {};
   const auto entries = core_.storage->list();
   if (!entries) return {};  // says nothing about the files
   std::vector<std::uint64_t> present;
@@ -93,7 +93,7 @@ Result<void> FileWatch::find_deleted_sealed() const {
     if (const auto base = parse_segment_name(entry.name)) present.push_back(base->value);
   std::sort(present.begin(), present.end());
   for (const SegmentMeta& meta : listed) {
-    if (!meta.sealed || std::binary_search(present.begin(), present.end(), meta.base_offset) ||
+    if (std::binary_search(present.begin(), present.end(), meta.base_offset) ||
         !is_absent(*core_.storage, meta.name()))
       continue;
     // A rewritten segment is listed before it is renamed.
@@ -101,7 +101,7 @@ Result<void> FileWatch::find_deleted_sealed() const {
         !is_absent(*core_.storage, meta.name()))
       continue;
     // The log deletes a segment only after the manifest has dropped it.
-    const std::vector<SegmentMeta> now = manifest_.segments().all();
+    const std::vector<SegmentMeta> now = core_.current.get()->recorded();
     if (std::any_of(now.begin(), now.end(), [&](const auto& one) { return one.id == meta.id; }))
       return deleted_while_open(*core_.storage, meta.name());
     return {};  // the directory is changing, so another check follows

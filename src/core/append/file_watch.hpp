@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/result.hpp"
@@ -20,8 +19,7 @@ namespace varve::inline v0::detail {
 // The appender's mutex must be held for all members except check_sealed().
 class FileWatch {
  public:
-  FileWatch(LogCore& core, const ManifestKeeper& manifest) noexcept
-      : core_(core), manifest_(manifest) {}
+  explicit FileWatch(LogCore& core) noexcept : core_(core) {}
 
   // Starts watching. `lock` must live until the log is closed.
   void start(StorageLock& lock) noexcept;
@@ -55,7 +53,6 @@ class FileWatch {
   Result<void> fail_on(const Result<void>& found);
 
   LogCore& core_;
-  const ManifestKeeper& manifest_;
   StorageLock* lock_ = nullptr;
   std::int64_t time_ms_ = 0;
   std::int64_t checked_ms_ = 0;

@@ -67,9 +67,8 @@ Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
 
 Result<void> Log::truncate_prefix(Offset new_start) {
   VARVE_TRY(impl_->begin_change(new_start));
-  return impl_->report_failure(impl_->replica
-                                   ? impl_->replica->truncate_prefix(new_start)
-                                   : impl_->chores->truncate_prefix(new_start, new_start));
+  return impl_->report_failure(impl_->replica ? impl_->replica->truncate_prefix(new_start)
+                                              : impl_->editor->trimmer.truncate_prefix(new_start));
 }
 
 Result<void> Log::truncate_suffix(Offset new_end) {
@@ -78,13 +77,13 @@ Result<void> Log::truncate_suffix(Offset new_end) {
     return Error(
         Errc::invalid_argument,
         "cannot truncate the suffix of a replicated log; its replicator decides where it ends");
-  auto truncated = impl_->report_failure(impl_->chores->truncate_suffix(new_end));
+  auto truncated = impl_->report_failure(impl_->editor->truncate_suffix(new_end));
   return truncated ? truncated : in_log(*impl_->core->storage, truncated.error());
 }
 
 Result<Offset> Log::roll() {
   VARVE_TRY(impl_->begin_change());
-  return impl_->report_failure(impl_->chores->roll());
+  return impl_->report_failure(impl_->editor->sealer.roll_and_seal());
 }
 
 Result<CompactionReport> Log::compact(const CompactOptions& options) {
@@ -99,15 +98,20 @@ Result<CompactionReport> Log::compact(const CompactOptions& options) {
   if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
   VARVE_TRY(impl_->await_queued());
   const auto alive = impl_->in_use.lock();
-  return impl_->report_failure(impl_->chores->compact(options));
+  Impl& impl = *impl_;  // a callback may destroy this Log
+  LogEditor& log = *impl.editor;
+  VARVE_TRY(impl.report_failure(log.sealer.seal_rolled()));
+  auto report = log.cleaner.compact(options);
+  // It may have found tombstones.
+  if (log.core.policies.compaction_or_defaults().expire_when_idle) log.sealer.wake_compaction();
+  return impl.report_failure(std::move(report));
 }
 
 Result<Pin> Log::pin(Offset from) const {
   VARVE_TRY(impl_->begin_change(from));
-  const std::shared_ptr<LogCore>& core = impl_->core;
-  const auto lock = core->pins.lock();
+  Pin kept(std::make_unique<Pin::Impl>(impl_->core, from.value));
   VARVE_TRY(impl_->check_in_range(from));
-  return Pin(std::make_unique<Pin::Impl>(core, from.value));
+  return kept;
 }
 
 Result<SnapshotReport> Log::snapshot(const std::filesystem::path& directory,
@@ -130,11 +134,8 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   SnapshotOptions how = options;
   if (how.logger == nullptr) how.logger = core->options.logger.get();
   if (impl_->appender) {
-    {
-      const auto lock = core->pins.lock();
-      kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
-                                         /*ages=*/false);
-    }
+    kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
+                                       /*ages=*/false);
     if (auto ready = impl_->prepare_snapshot(); !ready) {
       EventLog(how.logger, core->storage->describe())
           .write_error(events::snapshot_failed, ready.error(), to.describe());
@@ -142,7 +143,7 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
     }
   }
   if (impl_->journal_damage) return in_log(*core->storage, journal_refusal(*impl_->journal_damage));
-  return detail::snapshot(*core->storage, to, how, core->replacing_files,
+  return detail::snapshot(*core->storage, to, how, core->locks.backup,
                           core->options.environment.get());
 }
 
@@ -151,7 +152,7 @@ Result<void> Log::Impl::prepare_snapshot() const {
   VARVE_TRY(report_failure(appender->flusher().sync()));
   // What is not recorded as sealed is copied: where that is for want of room here, there may be
   // some in `to`.
-  auto recorded = report_failure(chores->record_rolled());
+  auto recorded = report_failure(editor->sealer.seal_rolled());
   if (!recorded && !is_transient(recorded.error())) return recorded;
   return {};
 }
@@ -168,9 +169,9 @@ Result<void> Log::tick() {
   }
   if (log.core->closed.load()) return {};
   Deadline ignored;
-  auto prepared = log.chores->prepare();
-  auto done = log.chores->run(ignored);
-  if (auto compacted = log.chores->compact_when_due(ignored, Pace::free); done)
+  auto prepared = log.maintenance->prepare();
+  auto done = log.maintenance->run(ignored);
+  if (auto compacted = log.maintenance->compact_when_due(ignored, Pace::free); done)
     done = std::move(compacted);
   return log.report_failure(prepared ? std::move(done) : std::move(prepared));
 }
@@ -215,13 +216,11 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   VARVE_TRY(impl_->await_queued(from));
   refresh(*core);
   std::optional<Pin> kept;
-  {
-    const auto start_stays = core->pins.lock();
-    const auto in_range = impl_->check_in_range(from);
-    const Offset start{core->marks.start.load(std::memory_order_acquire)};
-    if (!in_range && (from >= start || !core->checkpoint.get())) return in_range.error();
-    if (options.pin) kept = Pin(std::make_unique<Pin::Impl>(core, std::max(from, start).value));
-  }
+  if (options.pin)
+    kept = Pin(std::make_unique<Pin::Impl>(core, std::max(from.value, core->marks.start.load())));
+  const auto in_range = impl_->check_in_range(from);
+  if (!in_range && (from.value >= core->marks.start.load() || !core->checkpoint.get()))
+    return in_range.error();
   auto subscription = std::make_unique<Subscription::Impl>(
       core, reader(from, {.visible = options.visible}), std::move(apply), options, std::move(kept));
   subscription->restore_with(std::move(restore));

@@ -159,7 +159,7 @@ Result<void> Log::Impl::await_room(std::span<const Record> records,
                                    const Deadline& deadline) const {
   for (RoomPauses pauses(core->room, deadline);;) {
     VARVE_TRY(appender->check_open());
-    if (refuses(records)) chores->trim_now();
+    if (refuses(records)) maintenance->trim_now();
     if (!refuses(records)) return {};
     if (!pauses.pause([&] { return refuses(records); })) return core->room.refusal();
   }
@@ -201,11 +201,11 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
       if (room) continue;
       failed = room.error();
     } else if (failed.error() == Errc::no_space) {
-      if (!std::exchange(made_room, true) && chores->make_room()) continue;
+      if (!std::exchange(made_room, true) && maintenance->make_room()) continue;
       if (pauses.pause([] { return true; })) {
         if (appender->check_open()) {
-          chores->trim_now();
-          chores->make_room();
+          maintenance->trim_now();
+          maintenance->make_room();
         }
         continue;
       }

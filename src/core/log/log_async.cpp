@@ -58,7 +58,7 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
   const auto start = [&]() -> Result<void> {
     if (log.core->room.is_log_full()) {
       if (log.replica) return log.core->room.refusal();
-      log.chores->trim_now();
+      log.maintenance->trim_now();
     }
     ThreadBuffer<EncodedFrames> buffer;
     VARVE_TRY_ASSIGN(const auto frames, log.encoder->wrap(*buffer, batches));
@@ -84,7 +84,7 @@ Result<void> Log::Impl::submit(std::span<const FrameBody> frames, Offset expecte
   if (!request.empty()) callbacks->start_task();
   OffsetRange offsets{expected_end, expected_end};
   auto appended = appender->append_at(frames, offsets.end);
-  if (!appended && appended.error() == Errc::no_space && chores->make_room())
+  if (!appended && appended.error() == Errc::no_space && maintenance->make_room())
     appended = appender->append_at(frames, offsets.end);
   if (request.empty() || offsets.empty()) return appended;
   // The batches before a failed one are synced too, but the handler is not called.

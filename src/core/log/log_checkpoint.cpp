@@ -22,9 +22,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
     return Error(Errc::invalid_argument, "the replicator of this log does not support checkpoints");
   const auto begin = std::chrono::steady_clock::now();
   const std::uint64_t truncations = core.truncations.completed();
-  const auto check = [&] {
-    return check_checkpoint_offset(core, *impl_->manifest, offset, truncations);
-  };
+  const auto check = [&] { return check_checkpoint_offset(core, offset, truncations); };
   VARVE_TRY(impl_->report_failure(check()));
   VARVE_TRY(check_checkpoint_keeps(core, offset, options.keep_from.value_or(offset)));
 
@@ -43,7 +41,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
 // Stores a checkpoint with the offsets and the time of `like`. `cipher` may be null.
 Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, const Cipher* cipher,
                                                    const SaveHandler& save,
-                                                   const Chores::Check& check) const {
+                                                   const PrefixTrimmer::Check& check) const {
   const std::uint64_t id =
       checkpoint_id(random_bits(core->options.environment.get()), cipher != nullptr);
   CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
@@ -61,7 +59,7 @@ Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, c
 
   // From here on the manifest may list the file, even after an error or an exception.
   output.keep();
-  const auto stored = report_failure(chores->store_checkpoint(meta, check));
+  const auto stored = report_failure(editor->store_checkpoint(meta, check));
   if (stored) return meta;
   if (!core->failure.happened()) remove_replaced_checkpoint(*core, meta);
   return in_log(*core->storage, stored.error());
@@ -100,7 +98,8 @@ Result<std::optional<CheckpointReader>> Log::last_checkpoint() const {
 
 Result<void> Log::remove_checkpoint() {
   VARVE_TRY(impl_->check_writable());
-  return impl_->report_failure(impl_->chores->remove_checkpoint());
+  const auto no_check = [] { return Result<void>(); };
+  return impl_->report_failure(impl_->editor->trimmer.replace_checkpoint(std::nullopt, no_check));
 }
 
 Result<void> Log::skip_to(Offset new_start) {
@@ -112,7 +111,7 @@ Result<void> Log::skip_to(Offset new_start) {
     return Error(
         Errc::offset_out_of_range,
         "cannot skip to offset " + std::to_string(new_start.value) + "; the limit is 2^63");
-  return impl_->report_failure(impl_->chores->skip_to(new_start));
+  return impl_->report_failure(impl_->editor->skip_to(new_start));
 }
 
 }  // namespace varve::inline v0

@@ -13,7 +13,7 @@
 #include "append/appender.hpp"
 #include "log/callback_appends.hpp"
 #include "log/replica_writer.hpp"
-#include "maintenance/chores.hpp"
+#include "maintenance/maintenance.hpp"
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
 #include "varve/detail/base/dispose.hpp"
@@ -35,11 +35,12 @@ struct Log::Impl {
   std::unique_ptr<StorageLock> lock{};
 
   // Open for writing.
-  std::shared_ptr<detail::ManifestKeeper> manifest{};
+  std::optional<detail::VersionSet> versions{};
   std::shared_ptr<detail::KeyGuard> keys{};  // null without a cipher
   std::optional<detail::BatchEncoder> encoder{};
   std::unique_ptr<detail::Appender> appender{};
-  std::unique_ptr<detail::Chores> chores{};
+  std::unique_ptr<detail::LogEditor> editor{};
+  std::unique_ptr<detail::Maintenance> maintenance{};
   std::unique_ptr<detail::ReplicaWriter> replica{};  // null: the log is on its own
   struct Helper {
     std::shared_ptr<detail::BackgroundThread> thread{};
@@ -74,7 +75,7 @@ struct Log::Impl {
     if (core) core->segments.on_many(nullptr);  // which Readers and Pins may keep
     ahead.place.reset();
     recorder.place.reset();
-    if (chores) chores->on_sealed(nullptr);
+    if (editor) editor->sealer.on_sealed(nullptr);
     compactor.place.reset();
     if (callbacks) callbacks->stop_task();
   }
@@ -110,7 +111,7 @@ struct Log::Impl {
   bool works_here() const noexcept {
     for (const Helper* helper : {&ahead, &recorder, &compactor})
       if (helper->place && helper->place->runs_here()) return true;
-    return chores->compacts_here() || callbacks->queue().runs_here();
+    return editor->cleaner.runs_here() || callbacks->queue().runs_here();
   }
 
   // Whether this is the process that opened the log.
@@ -195,8 +196,8 @@ struct Log::Impl {
 
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
   void help_record() const noexcept {
-    if (chores->is_behind()) [[unlikely]]
-      (void)detail::guarded([&] { (void)report_failure(chores->catch_up()); });
+    if (editor->sealer.is_behind()) [[unlikely]]
+      (void)detail::guarded([&] { (void)report_failure(editor->sealer.catch_up()); });
   }
 
   void note_refused(const Error& error, std::uint64_t bytes = 0);
@@ -220,7 +221,7 @@ struct Log::Impl {
   Result<void> reencrypt_checkpoint() const;
   Result<detail::CheckpointMeta> write_checkpoint(const detail::CheckpointMeta& like,
                                                   const Cipher* cipher, const SaveHandler& save,
-                                                  const detail::Chores::Check& check) const;
+                                                  const detail::PrefixTrimmer::Check& check) const;
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;

@@ -20,6 +20,14 @@ Result<void> check_names_keys(const Options& options) {
                "implements held_key_names and key_name_of");
 }
 
+Result<void> reencrypt(detail::LogEditor& log, const KeyUsage& usage) {
+  if (const detail::SegmentMeta active = log.appender.active_meta();
+      active.id != 0 && active.base_offset < usage.offsets.end.value)
+    VARVE_TRY(log.sealer.roll_and_seal());
+  VARVE_TRY(log.sealer.seal_rolled());
+  return log.cleaner.reencrypt(usage);
+}
+
 }  // namespace
 
 Result<std::vector<CipherKeyName>> Log::key_names() const {
@@ -43,7 +51,7 @@ Result<void> Log::retire_key(std::uint32_t id) {
   for (const KeyUsage& usage : all) {
     if (usage.key.id != id) continue;
     if (usage.checkpoint) VARVE_TRY(log.reencrypt_checkpoint());
-    if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(log.chores->reencrypt(usage)));
+    if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(reencrypt(*log.editor, usage)));
   }
   return {};
 }

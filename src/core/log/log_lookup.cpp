@@ -54,7 +54,7 @@ class TimeSearch {
   // From the first offset that the indexes do not rule out to the end of its segment.
   Result<OffsetRange> candidates(std::uint64_t from) const {
     const std::int64_t wanted = time_.time_since_epoch().count();
-    const auto list = core_.segments.list();
+    const auto list = core_.current.list();
     SegmentTable::Iterator segment = list->sealed.begin();
     while (segment != list->sealed.end() &&
            ((*segment).newest_ms < wanted || (*segment).end_offset <= from))
@@ -105,7 +105,7 @@ Result<Offset> Log::find(Timestamp time) const {
   LogCore& core = *impl_->core;
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;;) {
-    const std::uint64_t version = core.segments.version();
+    const std::uint64_t version = core.current.list_number();
     const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
     auto found = TimeSearch(*this, core, time).run();
     if (found) return found;
@@ -114,7 +114,7 @@ Result<Offset> Log::find(Timestamp time) const {
     const bool truncated = core.marks.start.load(std::memory_order_acquire) != start;
     // Truncation may overtake the search any number of times, and that is never an error.
     if (truncated && found.error() == Errc::offset_out_of_range) continue;
-    const bool changed = truncated || core.segments.version() != version;
+    const bool changed = truncated || core.current.list_number() != version;
     if (!changed || attempt++ == attempts_beside_writer)
       return in_log(*core.storage, found.error());
   }

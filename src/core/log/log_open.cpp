@@ -200,56 +200,49 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   report = std::move(recovered.report);
   VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
-  if (core->options.log_bytes_max != 0) core->segments.report_to(core->room);
 
   std::shared_ptr<SegmentWriter> active;
-  auto list = std::make_shared<SegmentList>();
-  std::span<const SegmentMeta> sealed(recovered.manifest.segments);
-  if (!sealed.empty() && !sealed.back().sealed) sealed = sealed.first(sealed.size() - 1);
-  list->sealed = SegmentTable(sealed);
   if (recovered.active) {
     TailSegment& tail = *recovered.active;
     VARVE_TRY_ASSIGN(active, SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index,
                                                    core->options.reserve_bytes));
-    list->active = std::make_shared<ActiveView>(
-        ActiveView{active->shared_file(), tail.index, active->id(), active->base_offset(), active});
   }
-  core->segments.publish(std::move(list));
-  core->marks.start.store(recovered.manifest.start_offset);
-  core->marks.durable.store(recovered.durable_offset);
-  core->marks.end.store(recovered.end.next_offset);
+  const auto view = active ? std::make_shared<ActiveView>(view_of(active)) : nullptr;
+  core->current.publish(nullptr,
+                        std::make_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
+                        {recovered.end.next_offset, recovered.durable_offset});
   core->cleaned.store(recovered.manifest.cleaned_offset);
-  core->writer_epoch.store(recovered.manifest.epoch());
-  core->checkpoint.set(recovered.manifest.checkpoint);
   if (keys) VARVE_TRY(keys->verify());
 
-  manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
-  const bool was_encrypted = manifest->look([](const ManifestFacts& now) { return now.encrypted; });
+  versions.emplace(*core);
+  const bool was_encrypted = recovered.manifest.encrypted;
   const bool encrypts = encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)
-    VARVE_TRY(manifest->update([encrypts](Manifest& next) { next.encrypted = encrypts; }));
+    VARVE_TRY(
+        versions->commit(FactsEdit{.clean = recovered.manifest.clean, .encrypted = encrypts}));
   // Salvage cannot tell an application's own codec with that id from encryption.
   const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
   encoder.emplace(core->options,
                   /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec,
                   core->options.replicator ? keys.get() : nullptr);
-  std::unique_ptr<ReplicaState> state;
+  std::shared_ptr<ReplicaState> state;
   if (core->options.replicator) {  // before the appender reads the manifest's flags
     VARVE_TRY_ASSIGN(state, open_replica_state());
-    state->mark_syncs_of(manifest);
+    versions->on_stored([state](const ManifestFacts& now) { state->note_manifest(now); });
   }
-  appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active),
+  appender = std::make_unique<Appender>(core, *versions, *encoder, recovered.end, std::move(active),
                                         std::move(journal));
-  chores = std::make_unique<Chores>(core, manifest, *appender);
-  VARVE_TRY(chores->named_pins().recover());
+  editor = std::make_unique<LogEditor>(*versions, *appender);
+  maintenance = std::make_unique<Maintenance>(*editor);
+  VARVE_TRY(editor->pins.recover());
   if (core->options.log_bytes_max != 0 ||
-      recovered.end.next_position >= ManifestKeeper::spare_from_bytes)
-    manifest->reserve_space();
-  chores->warn_of_clock_skew();
+      recovered.end.next_position >= VersionSet::spare_from_bytes)
+    versions->reserve_space();
+  maintenance->warn_of_clock_skew();
   if (core->options.replicator) {
     core->replicated = true;
-    replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, keys.get(), *appender,
-                                              *chores, std::move(state));
+    replica = std::make_unique<ReplicaWriter>(core, *encoder, keys.get(), *editor, *maintenance,
+                                              std::move(state));
     if (!recovered.was_idle) appender->mark_end();
     VARVE_TRY(start_replica_positions());
   }
@@ -261,14 +254,10 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
 
 // That of a log that becomes replicated, which is empty, is made before the manifest says so.
 Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
-  if (manifest->look([](const ManifestFacts& now) { return now.replicated; }))
-    return ReplicaState::open(*core->storage);
+  if (core->current.facts()->replicated) return ReplicaState::open(*core->storage);
   const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
   VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage, page_bytes));
-  VARVE_TRY(manifest->update([](Manifest& next) {
-    next.replicated = true;
-    next.clean = false;  // saves the first append a manifest
-  }));
+  VARVE_TRY(versions->commit(FactsEdit{.replicated = true}));
   return state;
 }
 
@@ -278,26 +267,27 @@ Result<void> Log::Impl::start_background() {
   VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
   // What matters of their errors is told to the observer and to appends.
   ahead.place = add_task(ahead, [this]() -> Deadline {
-    if (!guarded([&] { (void)report_failure(chores->prepare()); }))
+    if (!guarded([&] { (void)report_failure(maintenance->prepare()); }))
       return std::chrono::steady_clock::now() + retry_after;
-    if (!chores->cannot_prepare()) return std::nullopt;
+    if (!maintenance->cannot_prepare()) return std::nullopt;
     // Without a retry, an idle log would never learn that the failure has ended.
     return std::chrono::steady_clock::now() + std::chrono::seconds(1);
   });
   recorder.place = add_task(recorder, [this]() -> Deadline {
     Deadline next;
-    if (!guarded([&] { (void)report_failure(chores->run(next)); }))
+    if (!guarded([&] { (void)report_failure(maintenance->run(next)); }))
       next = std::chrono::steady_clock::now() + retry_after;
     return next;
   });
   if (core->options.compaction) VARVE_TRY(start_compactor());
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
   core->position_listener.set([this] {
-    if (core->options.delete_consumed || chores->is_held()) recorder.place->notify();
+    if (core->options.delete_consumed || editor->trimmer.is_held()) recorder.place->notify();
   });
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||
-      roll_age(core->options).count() != 0 || chores->has_removals() || chores->has_deferred_trim())
+      roll_age(core->options).count() != 0 || editor->files.pending() != 0 ||
+      editor->trimmer.has_spent() || editor->trimmer.has_deferred())
     recorder.place->notify();
   return {};
 }
@@ -319,11 +309,11 @@ Result<void> Log::Impl::start_compactor() {
   VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
   compactor.place = add_task(compactor, [this]() -> Deadline {
     Deadline next;
-    if (!guarded([&] { (void)report_failure(chores->compact_when_due(next, Pace::limited)); }))
+    if (!guarded([&] { (void)report_failure(maintenance->compact_when_due(next, Pace::limited)); }))
       next = std::chrono::steady_clock::now() + retry_after;
     return next;
   });
-  chores->on_sealed([this] { compactor.place->notify(); });
+  editor->sealer.on_sealed([this] { compactor.place->notify(); });
   compactor.place->notify();
   return {};
 }
@@ -425,10 +415,10 @@ Result<void> Log::Impl::close_writer() {
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   closed_within = works_here();
   stop_background();
-  callbacks->run();           // submit() was accepted until the appender closed
-  chores->wait_for_others();  // the files are about to be another's
-  if (closed) closed = chores->record_rolled();
-  auto retired = chores->retire(closed.has_value());
+  callbacks->run();                // submit() was accepted until the appender closed
+  maintenance->wait_for_others();  // the files are about to be another's
+  if (closed) closed = editor->sealer.seal_rolled();
+  auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
   appender->discard_spare();
   if (JournalMember* const member = appender->flusher().member()) member->close();

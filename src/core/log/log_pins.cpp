@@ -26,12 +26,12 @@ Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions
     return stored ? stored : detail::in_log(*core.storage, stored.error());
   }
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
-  return impl_->report_failure(impl_->chores->pin(name, offset, options));
+  return impl_->report_failure(impl_->editor->pins.set(name, offset, options));
 }
 
 Result<void> Log::unpin(std::string_view name) {
   VARVE_TRY(impl_->check_open());
-  if (impl_->chores) return impl_->report_failure(impl_->chores->unpin(name));
+  if (impl_->editor) return impl_->report_failure(impl_->editor->pins.remove(name));
   const std::lock_guard one_at_a_time(impl_->control);
   return detail::unpin_as_reader(*impl_->core, name);
 }
@@ -39,8 +39,7 @@ Result<void> Log::unpin(std::string_view name) {
 // With a `name`, the pins of other readers are left out.
 Result<detail::PinList> Log::Impl::list_pins(std::string_view name) const {
   VARVE_TRY(check_open());
-  auto stored =
-      chores ? chores->named_pins().list_all(name) : detail::list_pins_as_reader(*core, name);
+  auto stored = editor ? editor->pins.list_all(name) : detail::list_pins_as_reader(*core, name);
   if (!stored) return detail::in_log(*core->storage, stored.error());
   return stored;
 }
@@ -49,8 +48,7 @@ Result<std::vector<NamedPin>> Log::pins() const { return impl_->list_pins({}); }
 
 Result<std::optional<NamedPin>> Log::find_pin(std::string_view name) const {
   VARVE_TRY(impl_->check_open());
-  if (impl_->chores && !impl_->chores->named_pins().has_readers())
-    return impl_->chores->named_pins().find(name);
+  if (impl_->editor && !impl_->editor->pins.has_readers()) return impl_->editor->pins.find(name);
   VARVE_TRY_ASSIGN(const detail::PinList all, impl_->list_pins(name));
   return detail::find_named_pin(all, name);
 }

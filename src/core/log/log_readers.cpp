@@ -39,7 +39,7 @@ class LocalPosition final : public ReaderPosition {
 
 Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
                                                       const NamedReaderOptions& options) {
-  VARVE_TRY(chores ? report_failure(chores->named_pins().allow_readers())
+  VARVE_TRY(editor ? report_failure(editor->pins.allow_readers())
                    : check_readers_may_pin(*core->storage));
   auto position = std::make_unique<LocalPosition>(core, name, PinOptions{options.expire_after});
   const Epoch epoch = core->known_epoch();
@@ -64,7 +64,7 @@ Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
 }
 
 Result<void> Log::Impl::remove_local_position(std::string_view name) {
-  return chores ? report_failure(chores->unpin(name)) : remove_pin_as_reader(*core, name);
+  return editor ? report_failure(editor->pins.remove(name)) : remove_pin_as_reader(*core, name);
 }
 
 Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions& options) {

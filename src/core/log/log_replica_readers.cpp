@@ -77,7 +77,7 @@ Result<detail::OpenedPosition> Log::Impl::open_replica_position(std::string_view
   VARVE_TRY_ASSIGN(Offset offset, core->options.replicator->open_reader(name, start));
   if (is_new && !options.start && offset == start) {
     // Retention may have moved the start before it knew of the name.
-    const auto no_trim = core->pins.lock();
+    core->locks.await_deletion();
     offset = std::max(offset, Offset{core->marks.start.load()});
   }
   if (is_new && !options.start && offset != start) VARVE_TRY(position->store(offset, {}));

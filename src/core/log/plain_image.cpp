@@ -154,7 +154,7 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
     return advised(to_error(log.report.lost.front()), "; run `varve salvage` first",
                    Advice::restore);
   const auto core = std::make_shared<LogCore>(storage, log.manifest.log, options);
-  core->checkpoint.set(log.manifest.checkpoint);
+  core->current.publish(nullptr, std::make_shared<LogVersion>(LogVersion::of(log.manifest, {})));
   VARVE_TRY_ASSIGN(auto checkpoint, CheckpointCursor::open(core));
   std::unique_ptr<ReplicaImage> records =
       std::make_unique<PlainImage>(std::move(storage), std::move(lock), log);

@@ -65,7 +65,7 @@ Result<std::optional<std::deque<Segment>>> map_segments(LogCore& core, const Rep
   for (const SegmentMeta& meta : list.sealed) {
     if (meta.base_sequence >= end) return segments;
     auto opened = Segment::open_without_index(*core.storage, meta, core.log);
-    if (!opened && core.segments.list()->find(meta.base_offset) != meta) return Segments();
+    if (!opened && core.current.list()->find(meta.base_offset) != meta) return Segments();
     if (!opened) return missing_is_damage(opened.error(), meta.name());
     segments->push_back(*std::move(opened));
   }
@@ -89,7 +89,7 @@ Result<std::unique_ptr<ReplicaImage>> make_replica_image(const std::shared_ptr<L
                           "this replica has no image up to entry " + std::to_string(end.index));
   if (end.index == 0 || end.index > reader.end().index) return unavailable;
   for (int attempt = 0; attempt < attempts_beside_writer; ++attempt) {
-    const auto list = core->segments.list();
+    const auto list = core->current.list();
     VARVE_TRY_ASSIGN(auto segments, map_segments(*core, reader, *list, end.index));
     ImageHead head{true, false, core->marks.start.load(), reader.prefix_end(), end};
     // Last, so that it includes every record that was missing above.

@@ -1,11 +1,11 @@
 // KnownPositions: the positions of a replica's named readers, as its replicator last reported them.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <mutex>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "varve/detail/state/positions.hpp"
@@ -20,14 +20,16 @@ class KnownPositions final : public ReplicaPositions {
   // Returns the lowest offset that is needed now; nullopt if there is no position.
   std::optional<std::uint64_t> set(std::span<const ReplicaPosition> positions) {
     std::vector<NamedPin> listed;
-    std::optional<std::uint64_t> needed;
+    std::optional<Hold> needed;
     for (const ReplicaPosition& one : positions) {
       listed.push_back({one.name, one.offset});
-      needed = std::min(needed.value_or(one.needed.value), one.needed.value);
+      if (!needed || one.needed.value < needed->offset)
+        needed = Hold{HoldKind::reader, one.needed.value, one.name};
     }
     const std::lock_guard lock(mutex_);
     listed_.swap(listed);
-    return lowest_ = needed;
+    lowest_ = std::move(needed);
+    return lowest_ ? std::optional(lowest_->offset) : std::nullopt;
   }
 
   std::vector<NamedPin> list() const {
@@ -35,7 +37,7 @@ class KnownPositions final : public ReplicaPositions {
     return listed_;
   }
 
-  Result<std::optional<std::uint64_t>> lowest(LogTime /*time*/) const override {
+  std::optional<Hold> lowest() const override {
     const std::lock_guard lock(mutex_);
     return lowest_;
   }
@@ -43,7 +45,7 @@ class KnownPositions final : public ReplicaPositions {
  private:
   mutable std::mutex mutex_;
   std::vector<NamedPin> listed_;
-  std::optional<std::uint64_t> lowest_{};
+  std::optional<Hold> lowest_{};
 };
 
 }  // namespace varve::inline v0::detail

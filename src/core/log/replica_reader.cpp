@@ -62,15 +62,14 @@ Error entry_is_gone(const ReplicaPoint& from) {
 
 ReplicaPoint ReplicaReader::stored_start() const {
   const SegmentMeta active = appender_.active_meta();  // first: by now it may be sealed
-  const auto list = core_.segments.list();
+  const auto list = core_.current.list();
   if (list->sealed.empty() && active.id == 0) return end();
   return point_of(list->sealed.empty() ? active : list->sealed.front());
 }
 
 ReplicaPoint ReplicaReader::prefix_end() const {
-  return manifest_.look([](const ManifestFacts& now) {
-    return ReplicaPoint{now.prefix_sequence, {now.prefix_offset}};
-  });
+  const auto facts = core_.current.facts();
+  return {facts->prefix_sequence, {facts->prefix_offset}};
 }
 
 bool ReplicaReader::is_compacted() const {
@@ -98,7 +97,7 @@ ReplicaPoint ReplicaReader::end() const {
 Result<Segment> ReplicaReader::find(const ReplicaPoint& from) const {
   for (;;) {
     const SegmentMeta active = appender_.active_meta();
-    const auto list = core_.segments.list();
+    const auto list = core_.current.list();
     if (active.id != 0 && from.index >= active.base_sequence) {
       if (list->active && list->active->id == active.id)
         return Segment(active, list->active->file, Index(list->active->index));
@@ -110,14 +109,14 @@ Result<Segment> ReplicaReader::find(const ReplicaPoint& from) const {
     if (begun == 0 || from.index < prefix_end().index) return entry_is_gone(from);
     auto opened = core_.segments.open(list->sealed[begun - 1]);
     // A segment that was replaced in the meantime is not damaged.
-    if (opened || core_.segments.list() == list) return opened;
+    if (opened || core_.current.list() == list) return opened;
   }
 }
 
 // The segment's start will do if its index does not lead to an intact frame.
 Result<ReplicaPoint> ReplicaReader::point_before(Offset offset) const {
   const SegmentMeta active = appender_.active_meta();
-  const auto list = core_.segments.list();
+  const auto list = core_.current.list();
   const std::size_t begun = list->sealed.count_before(
       [&](const SegmentMeta& one) { return one.base_offset <= offset.value; });
   const bool is_active = active.id != 0 && active.base_offset <= offset.value;
@@ -158,7 +157,7 @@ Result<void> ReplicaReader::look_at_begin(const Segment& held, SegmentWalk walk)
   VARVE_TRY_ASSIGN(const auto writable,
                    SegmentFile::open(*core_.storage, held.meta().name(), OpenMode::write, core_.log,
                                      held.meta().id));
-  VARVE_TRY(repair_begin(core_.segments, *writable->file, held, walk.frames(),
+  VARVE_TRY(repair_begin(core_.current, *writable->file, held, walk.frames(),
                          FrameFields::like(first.header, 0)));
   return sync_repair(core_, *writable->file);
 }
@@ -191,14 +190,14 @@ Result<ReplicaEntries> ReplicaReader::read(const ReplicaPoint& from, std::size_t
 
 Result<std::optional<Offset>> ReplicaReader::verify_compacted(Offset from,
                                                               std::size_t bytes_max) const {
-  const auto list = core_.segments.list();
+  const auto list = core_.current.list();
   from = std::max(from, Offset{core_.marks.start.load(std::memory_order_acquire)});
   const std::optional<SegmentMeta> meta = list->find(from.value);
   if (!meta || from >= prefix_end().offset) return std::optional<Offset>();
   auto next = verify_segment(*meta, from, bytes_max);
   if (next.has_value()) return next;
   // A segment that was replaced in the meantime is not damaged.
-  if (core_.segments.list()->find(from.value) != meta) return std::optional(from);
+  if (core_.current.list()->find(from.value) != meta) return std::optional(from);
   return missing_is_damage(next.error(), meta->name());
 }
 

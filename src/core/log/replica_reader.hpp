@@ -17,8 +17,7 @@ namespace varve::inline v0::detail {
 // Thread-safe. The constructor's arguments outlive it.
 class ReplicaReader {
  public:
-  ReplicaReader(LogCore& core, const ManifestKeeper& manifest, const Appender& appender)
-      : core_(core), manifest_(manifest), appender_(appender) {}
+  ReplicaReader(LogCore& core, const Appender& appender) : core_(core), appender_(appender) {}
 
   // See ReplicaLog.
   Result<ReplicaPoint> start() const;
@@ -51,7 +50,6 @@ class ReplicaReader {
   std::shared_ptr<const void> leave(const Segment& held) const;
 
   LogCore& core_;
-  const ManifestKeeper& manifest_;
   const Appender& appender_;
 };
 

@@ -43,7 +43,7 @@ bool fits(const SegmentState& end, std::uint32_t epoch, const std::optional<Fram
 Result<std::int64_t> ReplicaRepair::time_before(std::span<const ReplicaEntry> entries,
                                                 const FrameReader& frames, const SegmentState& at,
                                                 const SegmentMeta& meta) const {
-  const SegmentTable sealed = core_.segments.list()->sealed;
+  const SegmentTable sealed = core_.current.list()->sealed;
   if (const std::size_t before = count_before(sealed, meta); before > 0)
     if (const auto time = last_append_ms(core_.segments, sealed.all(), nullptr, before - 1))
       return *time;
@@ -95,7 +95,7 @@ Result<void> ReplicaRepair::write_over(const ReplicaPoint& from,
                                                ": the replacement differs from the entry that was "
                                                "stored there; resynchronize this replica");
     if (at.position == after_begin)
-      VARVE_TRY(repair_begin(core_.segments, *writable->file, held, walk.frames(), fields));
+      VARVE_TRY(repair_begin(core_.current, *writable->file, held, walk.frames(), fields));
     VARVE_TRY(write_frame(*writable->file, at.position, fields, entry.body, made.body,
                           entry.records, held.file()->header.salt));
     if (held.meta().sealed && after.next_sequence == held.meta().end_sequence &&

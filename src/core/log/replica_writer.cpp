@@ -8,7 +8,6 @@
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
 #include "varve/detail/state/checkpoint_cursor.hpp"
@@ -31,26 +30,21 @@ Error as_no_space(Error error) {
   return {Errc::no_space, error.message()};
 }
 
-LogEnd end_of(const SegmentMeta& meta, std::int64_t append_time_ms) {
-  return {meta.end_offset, meta.end_sequence, meta.base_position + meta.end_position,
-          append_time_ms,  meta.id,           meta.end_position};
-}
-
 }  // namespace
 
-ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
-                             std::shared_ptr<ManifestKeeper> manifest, BatchEncoder& encoder,
-                             KeyGuard* keys, Appender& appender, Chores& chores,
-                             std::unique_ptr<ReplicaState> state)
+ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core, BatchEncoder& encoder, KeyGuard* keys,
+                             LogEditor& editor, Maintenance& maintenance,
+                             std::shared_ptr<ReplicaState> state)
     : core_(std::move(core)),
-      manifest_(std::move(manifest)),
       encoder_(encoder),
       keys_(keys),
-      appender_(appender),
-      chores_(chores),
+      editor_(editor),
+      versions_(editor.versions),
+      appender_(editor.appender),
+      maintenance_(maintenance),
       state_(std::move(state)),
-      reader_(*core_, *manifest_, appender),
-      repair_(*core_, appender, reader_) {
+      reader_(*core_, appender_),
+      repair_(*core_, appender_, reader_) {
   // A watermark is true for ever, but what a loss of power took from this log is only there again
   // when it was replicated anew.
   core_->marks.committed.store(std::min(state_->high_watermark(), core_->marks.end.load()));
@@ -63,15 +57,21 @@ ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
 // ---- the start of the log ----------------------------------------------------------------------
 
 Result<void> ReplicaWriter::truncate_prefix(Offset new_start) {
-  VARVE_TRY(chores_.truncate_prefix(new_start, {core_->needed_offset.load()}));
+  VARVE_TRY(editor_.trimmer.truncate_prefix(new_start));
   if (new_start.value <= std::max(core_->marks.start.load(), core_->requested_start.load()))
     return {};
-  const std::lock_guard lock(request_mutex_);
-  const std::uint64_t start = std::min(new_start.value, core_->marks.end.load());
-  if (start <= core_->requested_start.load()) return {};
-  // After a power loss, other records could get the offsets of those that were not durable.
-  VARVE_TRY(appender_.flusher().wait_durable(start, std::nullopt));
-  VARVE_TRY(chores_.while_open([&] { return set_requested_start(start); }));
+  const auto wanted = [&] { return std::min(new_start.value, core_->marks.end.load()); };
+  for (;;) {
+    if (wanted() <= core_->requested_start.load()) return {};
+    // After a power loss, other records could get the offsets of those that were not durable.
+    VARVE_TRY(appender_.flusher().wait_durable(wanted(), std::nullopt, /*appended=*/true));
+    const MutexLock lock(versions_.locks.change);
+    if (versions_.is_retired()) return Errc::closed;
+    const std::uint64_t start = wanted();
+    if (start > core_->marks.durable.load()) continue;  // they were overwritten meanwhile
+    if (start > core_->requested_start.load()) VARVE_TRY(set_requested_start(start));
+    break;
+  }
   appender_.wake_maintenance();
   return {};
 }
@@ -127,7 +127,7 @@ bool ReplicaWriter::expects_plain_text() const noexcept {
 
 // Otherwise this replica would append plain text to an encrypted log when it leads.
 Result<void> ReplicaWriter::note_encrypted_data() {
-  VARVE_TRY(answer_state(manifest_->update([](Manifest& next) { next.encrypted = true; })));
+  VARVE_TRY(answer(versions_.commit(FactsEdit{.encrypted = true})));
   encoder_.note_missing_cipher();
   return {};
 }
@@ -168,11 +168,11 @@ Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
       std::exchange(lacks_room_, !appended && appended.error() == Errc::no_space);
   if (lacks_room_) {
     if (!lacked_room) core_->tell_trouble(stored.error());  // it is tried again and again
-    (void)chores_.make_room();                              // for the next try
+    (void)maintenance_.make_room();                         // for the next try
   }
   // Whoever records what rolls may be behind, or there is nobody.
-  if (appended && appender_.rolled_count() >= Chores::rolled_max)
-    return answer(chores_.record_rolled());
+  if (appended && core_->current.rolled_count() >= Sealer::rolled_max)
+    return answer(editor_.sealer.seal_rolled());
   return appended;
 }
 
@@ -191,165 +191,93 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
     state_->lower_high_watermark(end().offset.value);
     return {};
   }
-  const std::lock_guard lock(request_mutex_);
-  VARVE_TRY(answer(chores_.exclusively([&] {
-    return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });
-  })));
+  const auto plan = [&](const LogVersion& version, const PausedEnd& paused) {
+    return plan_truncation(version, paused, index);
+  };
+  if (const auto changed = change_end(plan); !changed) return answer(changed.error());
   verify_keys();
   tell_rewritten("conflict");
   return {};
 }
 
+Result<VersionEdit> ReplicaWriter::plan_truncation(const LogVersion& version,
+                                                   const PausedEnd& paused, std::uint64_t index) {
+  VARVE_TRY_ASSIGN(const Segment held, reader_.find({index, {}}));
+  ReopenedSegment last{held.meta()};
+  last.index = std::make_shared<GrowingIndex>(core_->options.index_interval_bytes);
+  if (paused.active && paused.active->meta.id == last.meta.id) last.writer = paused.active->writer;
+  VARVE_TRY_ASSIGN(last.end, ReplicaReader::walk_to(*held.file(), last.meta, index, *last.index));
+  // What would tell is damaged; the clock of what is taken back is no less.
+  if (last.end.append_time_ms == no_time) last.end.append_time_ms = paused.end.append_time_ms;
+  VARVE_TRY(check_end_keeps_checkpoint(*core_, {last.end.next_offset}));
+  VARVE_TRY(limit_requested_start(last.end.next_offset));
+  last.meta.end_at(last.end);
+  last.meta.sealed = false;
+  return cut_edit(version, paused, std::move(last));
+}
+
 Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
   VARVE_TRY(answer_state(state_->lower_synced_index(start.index)));
   const Offset committed_before = committed();
-  std::vector<SegmentMeta> gone;
-  {
-    const std::lock_guard lock(request_mutex_);
-    VARVE_TRY(answer(limit_requested_start(start.offset.value)));
-    VARVE_TRY(answer(chores_.exclusively([&] {
-      return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
-    })));
-  }
+  const auto plan = [&](const LogVersion& version, const PausedEnd& paused) -> Result<VersionEdit> {
+    const std::uint64_t offset = start.offset.value;
+    VARVE_TRY(limit_requested_start(offset));
+    auto checkpoint = version.facts->checkpoint;
+    if (checkpoint && checkpoint->offset != offset) checkpoint.reset();
+    const LogEnd end{offset, start.index, paused.end.next_position,
+                     start.time.time_since_epoch().count()};
+    return reset_edit(version, paused, offset, checkpoint, {}, end);
+  };
+  const auto changes = change_end(plan);
+  if (!changes) return answer(changes.error());
+  // Where others begin, all before is agreed on. Not before the list: who sees this looks there.
+  commit(start.offset);
   verify_keys();
   tell_rewritten("reset");
   tell_skipped(committed_before);
-  tell_removed(gone);
+  editor_.sealer.report(*changes);
   return {};
 }
 
-std::vector<SegmentMeta> ReplicaWriter::all_segments(const SegmentList& list) const {
-  std::vector<SegmentMeta> segments = list.sealed.all();
-  if (const SegmentMeta active = appender_.active_meta(); active.id != 0)
-    segments.push_back(active);
-  return segments;
-}
-
-void ReplicaWriter::tell_removed(const std::vector<SegmentMeta>& gone) const {
-  core_->counters.removed.fetch_add(gone.size(), std::memory_order_relaxed);
-  for (const SegmentMeta& meta : gone)
-    core_->tell([&](Observer& watching) { watching.on_removed(meta.info()); });
-}
-
-// Has the manifest say where the log is to end, and makes it so.
-Result<void> ReplicaWriter::cut(const std::function<void(Manifest&)>& change, bool& begun) {
-  begun = true;  // also if it cannot even be said whether
-  const auto mark = [&](Manifest& manifest) {
-    manifest.clean = false;
-    manifest.truncating = true;
-    manifest.journal = {};  // its frames would bring back truncated entries
-    change(manifest);
-    // It may not know of the last ones yet, if there was no room to tell it.
-    for (const SegmentMeta& one : manifest.segments)
-      manifest.next_segment_id = next_id_after(manifest.next_segment_id, one.id);
-    for (const DroppedSegment& one : manifest.dropped)
-      manifest.next_segment_id = next_id_after(manifest.next_segment_id, one.id);
-  };
-  const auto stored = store_in_any_room(*core_->storage, manifest_->snapshot(),
-                                        [&] { return manifest_->update(mark); });
-  if (!stored) {
-    begun = !is_transient(stored.error());
-    return stored;
+// Runs `change` under the change lock, while all is durable and no segment is rolled.
+Result<void> ReplicaWriter::exclusively(const std::function<Result<void>()>& change) {
+  for (;;) {
+    VARVE_TRY(appender_.flusher().sync_files());
+    VARVE_TRY(editor_.sealer.seal_rolled());
+    const MutexLock lock(versions_.locks.change);
+    if (core_->current.rolled_count() != 0) continue;  // rolled for its age, just now
+    // The next segments may get the names of files that are to be removed.
+    const MutexLock no_removal(versions_.locks.removal);
+    return change();
   }
-  state_->show_truncation();
-  Manifest done = manifest_->snapshot();
-  VARVE_TRY(truncate_files(*core_->storage, done));
-  return store_in_any_room(*core_->storage, done, [&] {
-    return manifest_->update([&](Manifest& manifest) { manifest = done; });
+}
+
+// Commits an edit that cuts the files, and runs `then` before appends continue.
+Result<Changes> ReplicaWriter::change_end(const Plan& plan,
+                                          const std::function<Result<void>()>& then) {
+  Changes changes;
+  const auto changed = exclusively([&]() -> Result<void> {
+    versions_.locks.change.assume_held();
+    VARVE_TRY_ASSIGN(Appender::Pause pause, appender_.pause());
+    pause.allow_queries();
+    const auto version = versions_.current();
+    const auto edit = plan(*version, pause.end());
+    if (!edit) {
+      if (!is_transient(edit.error())) core_->fail(edit.error());
+      return edit.error();
+    }
+    VARVE_TRY_ASSIGN(changes, versions_.commit(*edit));
+    pause.resume_after(*edit, changes);
+    return versions_.complete([&]() -> Result<void> {
+      remove_replaced_checkpoint(*core_, version->facts->checkpoint);
+      if (then) VARVE_TRY(then());
+      if (JournalMember* const member = appender_.flusher().member()) member->release_if_unlisted();
+      appender_.mark_end();
+      return {};
+    });
   });
-}
-
-Result<Appender::NewEnd> ReplicaWriter::truncate_after(std::uint64_t index, bool& begun) {
-  VARVE_TRY_ASSIGN(const Segment held, reader_.find({index, {}}));
-  const std::shared_ptr<SegmentWriter> active = appender_.active();
-  const SegmentMeta active_meta = appender_.active_meta();
-  const std::int64_t clock_ms = appender_.end().append_time_ms;
-  auto draft = core_->segments.draft();
-  std::vector<SegmentMeta> segments = draft.list->sealed.all();
-  if (active) segments.push_back(active_meta);
-  const auto after = std::upper_bound(
-      segments.begin(), segments.end(), index,
-      [](std::uint64_t wanted, const SegmentMeta& one) { return wanted < one.base_sequence; });
-  const std::vector<SegmentMeta> gone(after, segments.end());
-  segments.erase(after, segments.end());
-  SegmentMeta& last = segments.back();
-
-  const bool is_active = active && last.id == active->id();
-  const auto growing = std::make_shared<GrowingIndex>(core_->options.index_interval_bytes);
-  VARVE_TRY_ASSIGN(SegmentState end, ReplicaReader::walk_to(*held.file(), last, index, *growing));
-  // What would tell is damaged; the clock of what is taken back is no less.
-  if (end.append_time_ms == no_time) end.append_time_ms = clock_ms;
-  VARVE_TRY(check_end_keeps_checkpoint(*core_, {end.next_offset}));
-  VARVE_TRY(limit_requested_start(end.next_offset));
-  last.end_at(end);
-  last.sealed = false;
-  VARVE_TRY(cut(
-      [&](Manifest& manifest) {
-        manifest.segments = segments;
-        manifest.end_after_last();
-        manifest.append_time_ms = end.append_time_ms;
-        for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
-      },
-      begun));
-
-  Appender::NewEnd next{end_of(last, end.append_time_ms), nullptr};
-  if (is_active) {
-    next.active = active->rewind(last, end, growing);
-  } else {
-    VARVE_TRY_ASSIGN(auto reopened, SegmentFile::open(*core_->storage, last.name(), OpenMode::write,
-                                                      core_->log, last.id));
-    VARVE_TRY_ASSIGN(next.active, SegmentWriter::resume(std::move(reopened), last, end, growing,
-                                                        core_->options.reserve_bytes));
-  }
-  auto view = std::make_shared<ActiveView>(
-      ActiveView{next.active->shared_file(), growing, last.id, last.base_offset, next.active});
-  draft.list->sealed = SegmentTable(std::span(segments).first(segments.size() - 1));
-  draft.list->active = std::move(view);
-  core_->segments.publish(std::move(draft));
-  core_->segments.forget({last});
-  core_->segments.forget(gone);
-  return next;
-}
-
-Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
-                                                 std::vector<SegmentMeta>& gone, bool& begun) {
-  LogEnd end = appender_.end();
-  gone = all_segments(*core_->segments.list());
-  auto draft = core_->segments.draft();
-  end.next_offset = start.offset.value;
-  end.next_sequence = start.index;
-  end.append_time_ms = start.time.time_since_epoch().count();
-  end.segment_id = end.segment_end = 0;
-  const auto previous = core_->checkpoint.get();
-  const auto checkpoint = previous && previous->offset == end.next_offset ? previous : std::nullopt;
-  VARVE_TRY(cut(
-      [&](Manifest& manifest) {
-        manifest.checkpoint = checkpoint;
-        manifest.segments.clear();
-        manifest.prefix_sequence = manifest.prefix_offset = 0;
-        for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
-        manifest.start_offset = manifest.next_offset = end.next_offset;
-        manifest.next_sequence = end.next_sequence;
-        manifest.next_position = end.next_position;
-        manifest.append_time_ms = end.append_time_ms;
-      },
-      begun));
-  draft.list->sealed = {};
-  draft.list->active.reset();
-  // The start is never after the end, whoever looks.
-  Watermarks& marks = core_->marks;
-  {
-    const auto checkpoint_waits = core_->checkpoint.set(checkpoint);
-    marks.end.store(std::max(marks.end.load(), end.next_offset));
-    marks.durable.store(std::max(marks.durable.load(), end.next_offset));
-    marks.start.store(end.next_offset);
-    core_->segments.publish(std::move(draft));
-  }
-  remove_replaced_checkpoint(*core_, previous);
-  core_->segments.forget(gone);
-  // Where others begin, all before is agreed on. Not before the list: who sees this looks there.
-  commit(start.offset);
-  return Appender::NewEnd{end, nullptr};
+  if (changed) return changes;
+  return core_->failure.happened() ? core_->failure.answer() : changed.error();
 }
 
 // ---- images ------------------------------------------------------------------------------------
@@ -372,11 +300,11 @@ Result<void> ReplicaWriter::receive_image(Bytes part) {
 Result<void> ReplicaWriter::begin_image() {
   discard_image();
   receiver_ = std::make_unique<ImageReceiver>(*core_, appender_.end().next_position);
-  chores_.suspend_compaction();
+  editor_.cleaner.suspend();
   // A compacted segment may still have one of the temporary names that the image needs.
-  return chores_.exclusively([&]() -> Result<void> {
+  return exclusively([&]() -> Result<void> {
     VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(*core_->storage));
-    auto named = name_all_compacted(*core_->storage, manifest_->snapshot(), inventory);
+    auto named = name_all_compacted(*core_->storage, versions_.current()->manifest(), inventory);
     if (!named && !is_transient(named.error())) core_->fail(named.error());
     return named;
   });
@@ -392,7 +320,13 @@ void ReplicaWriter::discard_image() {
   // After a failure the manifest may list the files. Opening the log decides.
   if (!core_->failure.happened()) receiver_->remove_files();
   receiver_.reset();
-  chores_.resume_compaction(false);
+  resume_compaction(false);
+}
+
+void ReplicaWriter::resume_compaction(bool log_replaced) {
+  editor_.cleaner.resume(log_replaced);
+  appender_.wake_maintenance();
+  editor_.sealer.wake_compaction();
 }
 
 Result<void> ReplicaWriter::install_image() {
@@ -403,93 +337,60 @@ Result<void> ReplicaWriter::install_image() {
 Result<void> ReplicaWriter::install_received() {
   if (!receiver_ || !receiver_->is_complete() || receiver_->end().next_offset < committed().value)
     return Error(Errc::invalid_argument, "the image is incomplete, or lacks committed records");
-  std::unique_lock no_snapshot(core_->replacing_files, std::try_to_lock);
-  if (!no_snapshot)
+  if (!versions_.locks.backup.try_lock())
     return Error(std::make_error_code(std::errc::device_or_resource_busy),
                  "a snapshot is in progress");
+  MutexLock no_snapshot(versions_.locks.backup, std::adopt_lock);
   if (expects_plain_text() && receiver_->has_encrypted_data()) VARVE_TRY(note_encrypted_data());
   for (const CipherKeyName key : receiver_->key_names()) VARVE_TRY(answer_state(keys_->list(key)));
   VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
-  std::vector<SegmentMeta> gone;
   const Offset committed_before = committed();
-  std::unique_lock no_request(request_mutex_);
-  const auto replaced = chores_.exclusively([&] {
-    return appender_.change_end([&](bool& begun) { return replace_by_image(gone, begun); });
+  const auto plan = [&](const LogVersion& version, const PausedEnd& paused) {
+    return plan_image(version, paused);
+  };
+  const auto changes = change_end(plan, [&]() -> Result<void> {
+    VARVE_TRY(receiver_->name_files());
+    const Manifest manifest = versions_.current()->manifest();
+    VARVE_TRY_ASSIGN(const auto gone, remove_dropped(*core_->storage, manifest, manifest.dropped));
+    versions_.forget_dropped(gone);
+    commit({receiver_->end().next_offset});
+    return {};
   });
-  no_request.unlock();
   no_snapshot.unlock();
-  VARVE_TRY(answer(replaced));
+  if (!changes) return answer(changes.error());
   state_->raise_synced_index(end().index);
   const auto received = receiver_->checkpoint();
   receiver_.reset();
   verify_keys();
-  chores_.resume_compaction(true);
+  resume_compaction(true);
   tell_rewritten("image");
   if (received) core_->events.write(events::checkpoint_received, received->offset, received->bytes);
   tell_skipped(committed_before);
-  tell_removed(gone);
+  editor_.sealer.report(*changes);
   return {};
 }
 
-Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta>& gone,
-                                                         bool& begun) {
-  Watermarks& marks = core_->marks;
-  const ImageHead& head = receiver_->head();
-  const LogEnd end = receiver_->end();
-  const std::vector<SegmentMeta> segments = receiver_->segments();
-  const ImageStart own{marks.start.load(), core_->checkpoint.get()};
-  const ImageStart next = choose_image_start(own, core_->checkpoint.is_damaged(),
-                                             {receiver_->start_offset(), receiver_->checkpoint()},
-                                             head.prefix.offset.value);
-  const std::uint64_t start = next.start_offset;
+Result<VersionEdit> ReplicaWriter::plan_image(const LogVersion& version, const PausedEnd& paused) {
+  const ReplicaPoint& prefix = receiver_->head().prefix;
+  const ImageStart own{version.facts->start_offset, version.facts->checkpoint};
+  const ImageStart next =
+      choose_image_start(own, core_->checkpoint.is_damaged(),
+                         {receiver_->start_offset(), receiver_->checkpoint()}, prefix.offset.value);
   // The records that take the place of a checkpoint must stay.
   VARVE_TRY(limit_requested_start(own.checkpoint && !next.checkpoint ? 0 : committed().value));
-  gone = all_segments(*core_->segments.list());
-  auto draft = core_->segments.draft();
-  draft.list->sealed = SegmentTable(segments);
-  draft.list->active.reset();
-  VARVE_TRY(cut(
-      [&](Manifest& manifest) {
-        manifest.segments = segments;
-        for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
-        manifest.start_offset = start;
-        manifest.checkpoint = next.checkpoint;
-        manifest.next_offset = end.next_offset;
-        manifest.next_sequence = end.next_sequence;
-        manifest.next_position = end.next_position;
-        manifest.append_time_ms = end.append_time_ms;
-        manifest.cleaned_offset = 0;
-        manifest.prefix_sequence = head.prefix.index;
-        manifest.prefix_offset = head.prefix.offset.value;
-        manifest.note_epoch(receiver_->epoch());
-      },
-      begun));
-  {
-    const auto checkpoint_waits = core_->checkpoint.set(next.checkpoint);
-    // Readers must never see a start after the end, nor an offset that no listed segment has.
-    marks.end.store(std::max(marks.end.load(), start));
-    marks.durable.store(std::max(marks.durable.load(), start));
-    marks.start.store(std::max(own.start_offset, start));
-    core_->segments.publish(std::move(draft));
-    marks.start.store(start);
-    marks.end.store(end.next_offset);
-    marks.durable.store(end.next_offset);
-  }
-  core_->segments.forget(gone);
-  remove_replaced_checkpoint(*core_, own.checkpoint);
-  VARVE_TRY(receiver_->name_files());
-  const Manifest manifest = manifest_->snapshot();
-  VARVE_TRY_ASSIGN(const auto removed, remove_dropped(*core_->storage, manifest, manifest.dropped));
-  manifest_->forget_dropped(removed);
-  commit({end.next_offset});
-  return Appender::NewEnd{end, nullptr, Epoch{manifest.epoch()}};
+  VersionEdit edit = reset_edit(version, paused, next.start_offset, next.checkpoint,
+                                receiver_->segments(), receiver_->end());
+  edit.cleaned_offset = 0;
+  edit.prefix = {prefix.index, prefix.offset.value};
+  edit.epoch = std::max(version.facts->epoch(), receiver_->epoch());
+  return edit;
 }
 
 // ---- damage ------------------------------------------------------------------------------------
 
 Result<void> ReplicaWriter::repair(const ReplicaPoint& from,
                                    std::span<const ReplicaEntry> entries) {
-  return answer(chores_.exclusively([&] { return repair_.write_over(from, entries); }));
+  return answer(exclusively([&] { return repair_.write_over(from, entries); }));
 }
 
 std::optional<Offset> ReplicaWriter::take_damaged_offset() noexcept {
@@ -520,14 +421,12 @@ void ReplicaWriter::release(const ReplicaPoint& needed) noexcept {
 void ReplicaWriter::set_positions(std::span<const ReplicaPosition> positions) {
   const auto needed = positions_->set(positions);
   // A pass of retention that has found no position must end before the first release().
-  if (core_->needed_entry.load() == 0) {
-    const auto no_trim = core_->pins.lock();
-  }
+  if (core_->needed_entry.load() == 0) versions_.locks.await_deletion();
   core_->position_moved(needed ? Offset{*needed} : offset_max);
 }
 
 bool ReplicaWriter::awaits_release() const noexcept {
-  return std::max(core_->requested_start.load(), chores_.expired_below()) >
+  return std::max(core_->requested_start.load(), editor_.trimmer.expired_below()) >
          core_->needed_offset.load();
 }
 

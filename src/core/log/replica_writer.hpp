@@ -3,8 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -13,7 +13,7 @@
 #include "log/replica_positions.hpp"
 #include "log/replica_reader.hpp"
 #include "log/replica_repair.hpp"
-#include "maintenance/chores.hpp"
+#include "maintenance/maintenance.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/manifest/staged.hpp"
@@ -24,9 +24,8 @@ namespace varve::inline v0::detail {
 
 class ReplicaWriter final : public ReplicaLog {
  public:
-  ReplicaWriter(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-                BatchEncoder& encoder, KeyGuard* keys, Appender& appender, Chores& chores,
-                std::unique_ptr<ReplicaState> state);
+  ReplicaWriter(std::shared_ptr<LogCore> core, BatchEncoder& encoder, KeyGuard* keys,
+                LogEditor& editor, Maintenance& maintenance, std::shared_ptr<ReplicaState> state);
   ReplicaWriter(const ReplicaWriter&) = delete;
   ReplicaWriter& operator=(const ReplicaWriter&) = delete;
 
@@ -83,38 +82,37 @@ class ReplicaWriter final : public ReplicaLog {
  private:
   Result<void> answer(const Result<void>& result) const;
   Result<void> answer_state(const Result<void>& written);
-  Result<Appender::NewEnd> truncate_after(std::uint64_t index, bool& begun);
-  Result<Appender::NewEnd> begin_at(const ReplicaPoint& start, std::vector<SegmentMeta>& gone,
-                                    bool& begun);
+  // Plans an edit for the current version, whose appends are paused.
+  using Plan = std::function<Result<VersionEdit>(const LogVersion&, const PausedEnd&)>;
+  Result<void> exclusively(const std::function<Result<void>()>& change);
+  Result<Changes> change_end(const Plan& plan, const std::function<Result<void>()>& then = {});
+  Result<VersionEdit> plan_truncation(const LogVersion& version, const PausedEnd& paused,
+                                      std::uint64_t index);
+  Result<VersionEdit> plan_image(const LogVersion& version, const PausedEnd& paused);
   bool expects_plain_text() const noexcept;
   Result<void> note_encrypted_data();
   Result<void> list_keys(std::span<const ReplicaEntry> entries);
   void verify_keys_after(std::span<const ReplicaEntry> entries);
   void verify_keys();
   Result<void> begin_image();
+  void resume_compaction(bool log_replaced);
   Result<void> install_received();
-  Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
-  std::vector<SegmentMeta> all_segments(const SegmentList& list) const;
-  void tell_removed(const std::vector<SegmentMeta>& gone) const;
   void tell_rewritten(std::string_view why) const;
   void tell_skipped(Offset committed_before) const;
   Result<void> set_requested_start(std::uint64_t offset);
   Result<void> limit_requested_start(std::uint64_t offset);
-  Result<void> cut(const std::function<void(Manifest&)>& change, bool& begun);
 
   const std::shared_ptr<LogCore> core_;
-  const std::shared_ptr<ManifestKeeper> manifest_;
   BatchEncoder& encoder_;
   KeyGuard* const keys_;  // null without a cipher
+  LogEditor& editor_;
+  VersionSet& versions_;
   Appender& appender_;
-  Chores& chores_;
-  const std::unique_ptr<ReplicaState> state_;
+  Maintenance& maintenance_;
+  const std::shared_ptr<ReplicaState> state_;
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
   const std::shared_ptr<KnownPositions> positions_ = std::make_shared<KnownPositions>();
-  // Held while the requested start is raised, and while entries are replaced: a request must not
-  // apply to records that reuse its offsets. Taken before the structure's lock.
-  std::mutex request_mutex_;
   std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
   bool lacks_room_ = false;                    // since the last append
   std::optional<Epoch> verified_epoch_{};      // of the records that the keys were last tried on

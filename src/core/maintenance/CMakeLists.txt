@@ -1,17 +1,15 @@
 # Background maintenance: sealing, retention and compaction.
 target_sources(
   varve PRIVATE
-  chores.cpp
-  chores_checkpoints.cpp
-  chores_commands.cpp
   cleaner.cpp
   key_map.cpp
   key_spill.cpp
-  log_structure.cpp
+  log_editor.cpp
+  maintenance.cpp
   named_pins.cpp
   pin_file.cpp
+  prefix_trimmer.cpp
   reader_pins.cpp
+  sealer.cpp
   segment_ages.cpp
-  segment_prefix.cpp
-  tail_editor.cpp
-  trimmer.cpp)
+  segment_prefix.cpp)

@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include "maintenance/log_holds.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/compaction/reencryption.hpp"
@@ -13,6 +14,7 @@
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/segment_times.hpp"
 #include "varve/detail/store/filename.hpp"
+#include "varve/detail/version/edits.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -38,43 +40,23 @@ void add_pass(CompactionReport& all, const CompactionReport& pass) {
   all.key_map_bytes = std::max(all.key_map_bytes, pass.key_map_bytes);
 }
 
-// Puts a rewritten segment into a list in place of those that it stands for.
-void put_in_list(std::vector<SegmentMeta>& segments, const SegmentMeta& made) {
-  const auto from = [&](std::uint64_t offset) {
-    return std::find_if(segments.begin(), segments.end(),
-                        [&](const SegmentMeta& meta) { return meta.base_offset >= offset; });
-  };
-  const auto after = segments.erase(from(made.base_offset), from(made.end_offset));
-  segments.insert(after, made);
-}
-
-// The records after a checkpoint stay as they are: its state still has the keys that they delete.
-std::span<const SegmentMeta> below_checkpoint(const LogCore& core,
-                                              std::span<const SegmentMeta> sealed) {
-  const auto checkpoint = core.checkpoint.get();
-  while (checkpoint && !sealed.empty() && sealed.back().end_offset > checkpoint->offset)
+// The first ones of `sealed`, as far as the holds let them be compacted.
+std::span<const SegmentMeta> not_held(const HoldList& holds, std::span<const SegmentMeta> sealed) {
+  const std::uint64_t allowed = limit(Deletion::compaction, holds).offset;
+  while (!sealed.empty() && sealed.back().end_offset > allowed)
     sealed = sealed.first(sealed.size() - 1);
   return sealed;
 }
 
 }  // namespace
 
-Cleaner::Cleaner(LogStructure& structure) : structure_(structure), core_(*structure.core) {}
-
-std::unique_lock<std::mutex> Cleaner::pause() {
-  ++core_.compactions_waiting;
-  std::unique_lock lock(mutex_);
-  --core_.compactions_waiting;
-  return lock;
-}
-
 void Cleaner::suspend() {
   core_.compaction_suspended.store(true);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(versions_.locks.compaction);
 }
 
 void Cleaner::resume(bool log_replaced) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(versions_.locks.compaction);
   if (log_replaced) {
     left_alone_from_ = Compactor::Done{}.left_alone_from;
     core_.cleaned.store(0);
@@ -82,25 +64,16 @@ void Cleaner::resume(bool log_replaced) {
   core_.compaction_suspended.store(false);
 }
 
-// A replica keeps the entries that its replicator needs. A record that readers cannot see yet must
-// not supersede one that they can, even if it was released.
 std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
                                                   std::span<const SegmentMeta> sealed) const {
-  if (core_.replicated) {
-    const std::uint64_t needed = core_.needed_entry.load();
-    const std::uint64_t committed = core_.marks.committed.load();
-    while (!sealed.empty() &&
-           (sealed.back().end_sequence > needed || sealed.back().end_offset > committed))
-      sealed = sealed.first(sealed.size() - 1);
-  }
-  return below_limit(how, below_checkpoint(core_, sealed));
+  return below_limit(how, not_held(structural_holds(core_), sealed));
 }
 
 Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
-  std::unique_lock lock = pause();
+  MutexLock lock(versions_.locks.compaction, core_.compactions_waiting);
   const auto begin = std::chrono::steady_clock::now();
   const Compaction how = core_.policies.compaction_or_defaults();
-  std::vector<SegmentMeta> sealed = structure_.sealed();
+  std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   sealed.resize(compactable(how, sealed).size());
   const std::uint64_t end = sealed.empty() ? 0 : sealed.back().end_offset;
   const Goal goal{how, end, Pace::free, true, options.dry_run, options.progress};
@@ -135,10 +108,13 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     tell_recovered();
     return {};
   }
-  std::unique_lock lock(mutex_, std::try_to_lock);
   // Other logs wait for this thread, too.
-  const bool busy = lock && !std::unique_lock(core_.replacing_files, std::try_to_lock);
-  if (!lock || busy || core_.compaction_suspended.load()) {
+  if (versions_.locks.backup.is_locked() || !versions_.locks.compaction.try_lock()) {
+    be_called_in(next, std::chrono::seconds(1));
+    return {};
+  }
+  MutexLock lock(versions_.locks.compaction, std::adopt_lock);
+  if (core_.compaction_suspended.load()) {
     be_called_in(next, std::chrono::seconds(1));
     return {};
   }
@@ -147,11 +123,11 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     return {};
   }
   const Compaction& how = *settings;
-  const std::vector<SegmentMeta> sealed = structure_.sealed();
-  const auto list = core_.segments.list();  // not older, so that its active one comes after them
+  const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
+  const auto list = core_.current.list();  // not older, so that its active one comes after them
   const LogTime time = core_.clock.read();
   time.poll_while_delayed(next);
-  const SegmentAges::View log{sealed, list->active.get(), structure_.appender.end().append_time_ms,
+  const SegmentAges::View log{sealed, list->active.get(), appender_.end().append_time_ms,
                               time.now_ms};
   const auto first_append = [&](std::size_t i) {
     const auto first = first_append_ms(core_.segments, sealed[i]);
@@ -159,9 +135,9 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   };
   const auto allowed = compactable(how, sealed);
   if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
-  const Due due_now = due(how, {allowed, core_.cleaned.load(), time.expiry_ms, first_append,
-                                [&](std::size_t i) { return structure_.ages.last_append(log, i); },
-                                core_.room.is_log_full()});
+  const Due due_now = due(
+      how, {allowed, core_.cleaned.load(), time.expiry_ms, first_append,
+            [&](std::size_t i) { return ages_.last_append(log, i); }, core_.room.is_log_full()});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
   if (!due_now.now && !has_expired(how, allowed.first(due_now.segments), next)) {
     lock.unlock();
@@ -213,7 +189,7 @@ bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> al
 }
 
 void Cleaner::wait() {
-  if (!runs_here()) const std::lock_guard lock(mutex_);
+  if (!runs_here()) const MutexLock lock(versions_.locks.compaction);
 }
 
 void Cleaner::tell_compacted(const CompactionReport& report) const {
@@ -223,13 +199,13 @@ void Cleaner::tell_compacted(const CompactionReport& report) const {
   core_.tell([&](Observer& watching) { watching.on_compacted(report); });
 }
 
-// A pass, counted. Nullopt: there is nothing to compact. The caller holds mutex_.
+// A pass, counted. Nullopt: there is nothing to compact.
 Result<std::optional<CompactionReport>> Cleaner::compact_once(const Goal& goal) {
   const auto begin = std::chrono::steady_clock::now();
   Counters& counters = core_.counters;
   if (core_.compaction_suspended.load()) return suspended_for_image();
   const Runner::Scope running(runner_);
-  std::vector<SegmentMeta> sealed = structure_.sealed();
+  std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   std::erase_if(sealed, [&](const SegmentMeta& meta) { return meta.end_offset > goal.end; });
   if (sealed.empty()) return std::optional<CompactionReport>();
   auto pass = run_pass(goal, std::move(sealed));
@@ -295,10 +271,10 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
 Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
                                                   const Compactor::Group& group, bool asked_for) {
   const SegmentMeta& first = compactor.segment(group.first);
-  VARVE_TRY(free_scratch_name(first));
+  VARVE_TRY(free_scratch_name(versions_, first));
   auto made = compactor.rewrite(group);
   if (!made) {
-    const std::lock_guard lock(structure_.mutex);
+    const MutexLock lock(versions_.locks.change);
     discard_rewritten(first);
     if (compactor.is_forgotten(first)) return std::optional<Rewritten>();
     return made.error();
@@ -307,35 +283,28 @@ Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
   return replaced ? std::optional<Rewritten>(*std::move(made)) : std::nullopt;
 }
 
-// A segment that has not got its own name yet, durably, must not be written over.
-Result<void> Cleaner::free_scratch_name(const SegmentMeta& meta) {
-  if (!meta.is_compacted()) return {};
-  VARVE_TRY(take_name(*core_.storage, compact_name({meta.base_offset}), core_.log, meta));
-  return structure_.sync_names();
-}
-
 Result<void> Cleaner::reencrypt(const KeyUsage& usage) {
-  const std::unique_lock no_compaction = pause();
+  const MutexLock no_compaction(versions_.locks.compaction, core_.compactions_waiting);
   if (core_.closed.load()) return Errc::closed;
   if (core_.compaction_suspended.load()) return suspended_for_image();
   const Runner::Scope running(runner_);
-  std::vector<SegmentMeta> sealed = structure_.sealed();
+  std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   std::erase_if(sealed, [&](const SegmentMeta& meta) {
     return meta.end_offset <= usage.offsets.begin.value ||
            meta.base_offset >= usage.offsets.end.value;
   });
   for (const SegmentMeta& meta : sealed) {
     if (core_.replicated) VARVE_TRY(check_released(meta, sealed.back().end_offset));
-    VARVE_TRY(free_scratch_name(meta));
+    VARVE_TRY(free_scratch_name(versions_, meta));
     const auto made = reencrypt_segment(core_, meta, usage.key.id);
     if (made) {
       VARVE_TRY(replace(*made, /*asked_for=*/true));
       continue;
     }
-    const std::lock_guard lock(structure_.mutex);
+    const MutexLock lock(versions_.locks.change);
     discard_rewritten(meta);
     // Otherwise retention has deleted it meanwhile.
-    if (std::ranges::count(structure_.sealed(), meta) != 0) return made.error();
+    if (std::ranges::count(versions_.current()->recorded(), meta) != 0) return made.error();
   }
   return {};
 }
@@ -347,7 +316,7 @@ Result<void> Cleaner::check_released(const SegmentMeta& meta, std::uint64_t end)
   return Error(std::make_error_code(std::errc::device_or_resource_busy),
                "this replica cannot rewrite offsets [" + std::to_string(meta.base_offset) + ", " +
                    std::to_string(end) + ") yet: " +
-                   (below_checkpoint(core_, {&meta, 1}).empty()
+                   (not_held(checkpoint_holds(core_.checkpoint.get()), {&meta, 1}).empty()
                         ? "store a checkpoint that includes them, and try again"
                         : "replication still needs them; try again in some seconds"));
 }
@@ -357,90 +326,99 @@ Result<void> Cleaner::check_released(const SegmentMeta& meta, std::uint64_t end)
 Result<void> Cleaner::note_done(const Compactor::Done& done) {
   left_alone_from_ = done.left_alone_from;
   const std::uint64_t known = std::min(done.cleaned, done.left_alone_from);
-  const std::lock_guard lock(structure_.mutex);
-  if (known != structure_.manifest->look([](const auto& now) { return now.cleaned_offset; })) {
-    if (core_.failure.happened()) return core_.failure.answer();
-    VARVE_TRY(
-        structure_.change_manifest([&](Manifest& manifest) { manifest.cleaned_offset = known; }));
+  const MutexLock lock(versions_.locks.change);
+  if (known != core_.current.facts()->cleaned_offset) {
+    VersionEdit edit;
+    edit.cleaned_offset = known;
+    VARVE_TRY(versions_.commit(edit));
   }
   core_.cleaned.store(done.cleaned);
   return {};
 }
 
-// Nobody knows of the file. The caller holds the structure's lock.
+// Nobody knows of the file.
 void Cleaner::discard_rewritten(const SegmentMeta& first) {
-  if (!structure_.retired) (void)core_.storage->remove(compact_name({first.base_offset}));
+  if (!versions_.is_retired()) (void)core_.storage->remove(compact_name({first.base_offset}));
 }
 
 // Waits until no snapshot shares files that are to be replaced. That may take hours. Who closes the
 // log must not wait for it, nor, unless the host asked for this pass, the thread that compacts the
 // other logs, too: it comes again later, and the lock is not taken.
-std::unique_lock<std::mutex> Cleaner::lock_files(bool asked_for) {
+bool Cleaner::lock_files(bool asked_for) {
   constexpr int looks_unasked = 100;
-  std::unique_lock files(core_.replacing_files, std::defer_lock);
-  for (int looks = 0; !files.try_lock() && !core_.closed.load(); ++looks) {
-    if ((!asked_for && looks == looks_unasked) || core_.compaction_suspended.load()) break;
+  for (int looks = 0; !versions_.locks.backup.try_lock(); ++looks) {
+    if (core_.closed.load() || core_.compaction_suspended.load()) return false;
+    if (!asked_for && looks == looks_unasked) return false;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
-  return files;
+  return true;
 }
 
 // Makes a rewritten segment part of the log, in place of those that it replaces. False: the log has
 // forgotten some of them.
 Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
-  const std::unique_lock files = lock_files(asked_for);
-  const std::lock_guard lock(structure_.mutex);
-  if (!files) {
+  if (!lock_files(asked_for)) {
+    const MutexLock lock(versions_.locks.change);
     discard_rewritten(made.meta);
     if (core_.closed.load())
       return Error(Errc::closed, "compaction stopped because the log was closed");
     return Error(std::make_error_code(std::errc::device_or_resource_busy),
                  "a snapshot is in progress; compact again when it has finished");
   }
-  const auto is_old = [&](const SegmentMeta& meta) {
-    return std::any_of(made.replaced.begin(), made.replaced.end(),
-                       [&](const SegmentMeta& old) { return old.id == meta.id; });
-  };
-  const std::vector<SegmentMeta> now = structure_.sealed();
-  if (core_.failure.happened() || std::count_if(now.begin(), now.end(), is_old) !=
-                                      static_cast<std::ptrdiff_t>(made.replaced.size())) {
+  const MutexLock no_snapshot(versions_.locks.backup, std::adopt_lock);
+  const MutexLock lock(versions_.locks.change);
+  const VersionEdit edit = rewrite_edit(*versions_.current(), made.meta, made.replaced);
+  if (core_.failure.happened() || !versions_.applies(edit)) {
     discard_rewritten(made.meta);
     if (core_.failure.happened()) return core_.failure.answer();
     return false;
   }
   // The manifest must not speak of a name that a loss of power could take.
-  VARVE_TRY(structure_.sync_names());
-  if (auto changed = structure_.change_manifest([&](Manifest& manifest) {
-        for (const SegmentMeta& old : made.replaced)
-          manifest.dropped.push_back({old.id, old.base_offset});
-        put_in_list(manifest.segments, made.meta);
-        if (manifest.replicated && made.meta.end_sequence > manifest.prefix_sequence) {
-          manifest.prefix_sequence = made.meta.end_sequence;
-          manifest.prefix_offset = made.meta.end_offset;
-        }
-      });
-      !changed) {
+  VARVE_TRY(versions_.sync_names());
+  if (auto changed = versions_.commit(edit); !changed) {
     if (!core_.failure.happened()) discard_rewritten(made.meta);
     return changed.error();
   }
   // From here on it counts. Readers with the new list find it under either name, those with the old
   // one look for a newer when they do not find theirs.
-  structure_.show_sealed();
-  core_.segments.forget(made.replaced);
-  VARVE_TRY(structure_.put_in_place(made));
+  VARVE_TRY(put_in_place(versions_, made));
   return true;
+}
+
+Result<void> free_scratch_name(VersionSet& versions, const SegmentMeta& meta) {
+  if (!meta.is_compacted()) return {};
+  const LogCore& core = versions.core;
+  VARVE_TRY(take_name(*core.storage, compact_name({meta.base_offset}), core.log, meta));
+  return versions.sync_names();
+}
+
+Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
+  const LogCore& core = versions.core;
+  const SegmentMeta& meta = made.meta;
+  VARVE_TRY_ASSIGN(const bool named,
+                   take_name(*core.storage, compact_name({meta.base_offset}), core.log, meta));
+  if (!named)
+    return advised(damage_error(compact_name({meta.base_offset}),
+                                "the compacted segment was deleted before it could be renamed"),
+                   "; run `varve verify`");
+  (void)store_index(*core.storage, *made.index, {meta.base_offset},
+                    {core.log, meta.id, meta.end_position});  // optional
+  VARVE_TRY(versions.sync_names());
+  std::vector<DroppedSegment> old;
+  for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
+  return versions.remove_files(old);
 }
 
 Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress) {
   VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;; ++attempt) {
-    std::vector<SegmentMeta> sealed = core.segments.list()->sealed.all();
-    sealed.resize(below_checkpoint(core, sealed).size());
+    std::vector<SegmentMeta> sealed = core.current.list()->sealed.all();
+    sealed.resize(not_held(checkpoint_holds(core.checkpoint.get()), sealed).size());
     auto found = preview_compaction(core, sealed, progress);
     if (found && found->segments_left_alone == 0) return found;
     // What the writer replaced or removed meanwhile looks like damage.
     VARVE_TRY(core.refresher->refresh_structure());
-    const std::vector<SegmentMeta> now = core.segments.list()->sealed.all();
+    const std::vector<SegmentMeta> now = core.current.list()->sealed.all();
     const bool all_there =
         std::includes(now.begin(), now.end(), sealed.begin(), sealed.end(),
                       [](const SegmentMeta& a, const SegmentMeta& b) {

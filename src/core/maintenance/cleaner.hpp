@@ -5,12 +5,12 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <vector>
 
-#include "maintenance/log_structure.hpp"
+#include "append/appender.hpp"
+#include "maintenance/segment_ages.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/policy/expiry_schedule.hpp"
@@ -21,7 +21,8 @@ namespace varve::inline v0::detail {
 
 class Cleaner {
  public:
-  explicit Cleaner(LogStructure& structure);
+  Cleaner(VersionSet& versions, const Appender& appender, SegmentAges& ages)
+      : versions_(versions), core_(versions.core), appender_(appender), ages_(ages) {}
 
   // Compacts all that is recorded as sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
@@ -35,10 +36,6 @@ class Cleaner {
 
   // Returns when nobody compacts the log any more, which is closed, but for who calls this.
   void wait();
-
-  // Waits for the running pass, which then ignores its rate limit. None starts while the returned
-  // lock is held.
-  std::unique_lock<std::mutex> pause();
 
   // Stops the running pass. None starts until resume().
   void suspend();
@@ -60,31 +57,41 @@ class Cleaner {
   };
   std::span<const SegmentMeta> compactable(const Compaction& how,
                                            std::span<const SegmentMeta> sealed) const;
-  bool has_expired(const Compaction& how, std::span<const SegmentMeta> allowed, Deadline& next);
-  Result<std::optional<CompactionReport>> compact_once(const Goal& goal);
-  Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed);
+  bool has_expired(const Compaction& how, std::span<const SegmentMeta> allowed, Deadline& next)
+      VARVE_REQUIRES(versions_.locks.compaction);
+  Result<std::optional<CompactionReport>> compact_once(const Goal& goal)
+      VARVE_REQUIRES(versions_.locks.compaction);
+  Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed)
+      VARVE_REQUIRES(versions_.locks.compaction);
   Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group,
                                            bool asked_for);
-  Result<void> free_scratch_name(const SegmentMeta& meta);
   Result<void> check_released(const SegmentMeta& meta, std::uint64_t end) const;
-  Result<void> note_done(const Compactor::Done& done);
-  std::unique_lock<std::mutex> lock_files(bool asked_for);
+  Result<void> note_done(const Compactor::Done& done) VARVE_REQUIRES(versions_.locks.compaction);
+  bool lock_files(bool asked_for)
+      VARVE_LOCKING(try_acquire_capability(true, versions_.locks.backup));
   Result<bool> replace(const Rewritten& made, bool asked_for);
-  void discard_rewritten(const SegmentMeta& first);
+  void discard_rewritten(const SegmentMeta& first) VARVE_REQUIRES(versions_.locks.change);
   void tell_compacted(const CompactionReport& report) const;
   void tell_recovered();
 
-  LogStructure& structure_;
+  VersionSet& versions_;
   LogCore& core_;
-  std::mutex mutex_;                     // one pass at a time; before the structure's
+  const Appender& appender_;
+  SegmentAges& ages_;
   Runner runner_{};                      // of the pass
   std::atomic<bool> is_failing_{false};  // and the observer was told so
-  // Under mutex_:
-  std::uint64_t left_alone_from_ = Compactor::Done{}.left_alone_from;
-  std::uint64_t failed_passes_ = 0;  // in a row
-  std::chrono::steady_clock::time_point next_pass_{};
-  ExpirySchedule expiry_{};
+  std::uint64_t left_alone_from_ VARVE_GUARDED_BY(versions_.locks.compaction) =
+      Compactor::Done{}.left_alone_from;
+  std::uint64_t failed_passes_ VARVE_GUARDED_BY(versions_.locks.compaction) = 0;  // in a row
+  std::chrono::steady_clock::time_point next_pass_ VARVE_GUARDED_BY(versions_.locks.compaction);
+  ExpirySchedule expiry_ VARVE_GUARDED_BY(versions_.locks.compaction);
 };
+
+// A compacted segment may still have the name of the file that is to replace it. Renames it, durably.
+Result<void> free_scratch_name(VersionSet& versions, const SegmentMeta& meta);
+
+// Gives a rewritten segment that the manifest lists its name, and deletes those that it replaces.
+Result<void> put_in_place(VersionSet& versions, const Rewritten& made);
 
 // Returns what compaction would do to a read-only log. Retries if the writer replaces segments.
 Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress);

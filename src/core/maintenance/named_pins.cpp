@@ -29,15 +29,17 @@ auto pin_position(List& pins, std::string_view name) {
                               [&](const NamedPin& pin) { return pin.name.compare(name) < 0; });
 }
 
-std::optional<std::uint64_t> lowest_unexpired(const PinList& pins, LogTime time) {
-  std::optional<std::uint64_t> found;
+std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime time) {
+  const NamedPin* found = nullptr;
   for (const NamedPin& pin : pins) {
     // One that expires at once only stores its name, and must not stop retention by size.
     const bool is_label = pin.expire_after == std::chrono::milliseconds(1);
     const Timestamp now{std::chrono::milliseconds(is_label ? time.now_ms : time.expiry_ms)};
-    if (!pin.expired_at(now)) found = std::min(found.value_or(pin.offset.value), pin.offset.value);
+    if (!pin.expired_at(now) && (found == nullptr || pin.offset < found->offset)) found = &pin;
   }
-  return found;
+  if (found == nullptr) return std::nullopt;
+  return Hold{kind, found->offset.value, found->name,
+              age_at(time.now_ms, found->updated.time_since_epoch().count())};
 }
 
 }  // namespace
@@ -83,7 +85,8 @@ Result<void> NamedPins::recover() {
   // A replica gets its committed records back, so its pins stay valid beyond its end.
   if (core_.options.replicator) return {};
   // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
-  return lower_to({core_.marks.end.load()});
+  const MutexLock change(versions_.locks.change);
+  return lower_to({core_.marks.end.load()}, change);
 }
 
 Result<void> NamedPins::check_offset(std::string_view name, Offset offset) const {
@@ -96,14 +99,32 @@ Result<void> NamedPins::check_offset(std::string_view name, Offset offset) const
 }
 
 Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinOptions& options) {
+  const Epoch epoch = core_.known_epoch();  // a later truncation lowers a reader's pin
+  auto stored = set_in_file(name, offset, options);
+  // A pin that a reader has created has no space in PINS yet, but can move in its own file.
+  if (!stored && stored.error() == Errc::no_space && has_readers_ &&
+      core_.storage->stat(reader_pin_file(name)))
+    stored = pin_as_reader(core_, name, offset, epoch, options);
+  if (stored) core_.position_moved(offset);
+  return stored;
+}
+
+Result<NamedPin> NamedPins::set_in_file(std::string_view name, Offset offset,
+                                        const PinOptions& options) {
   VARVE_TRY(check_pin_arguments(name, options));
-  VARVE_TRY(check_offset(name, offset));
   // After a power loss, a pin above the durable end would skip the records that reuse its offsets.
-  VARVE_TRY(structure_.appender.flusher().wait_durable(
-      std::min(offset.value, core_.marks.end.load()), std::nullopt, /*appended=*/true));
-  const auto retention_waits = core_.pins.lock();
-  const std::lock_guard lock(structure_.mutex);
-  VARVE_TRY(check_offset(name, offset));
+  const auto needed = [&] { return std::min(offset.value, core_.marks.end.load()); };
+  for (;;) {  // the suffix may be truncated and appended again in between
+    VARVE_TRY(check_offset(name, offset));
+    VARVE_TRY(flusher_.wait_durable(needed(), std::nullopt, /*appended=*/true));
+    const MutexLock lock(versions_.locks.change);
+    VARVE_TRY(check_offset(name, offset));
+    if (needed() <= core_.marks.durable.load()) return store_pin(name, offset, options);
+  }
+}
+
+Result<NamedPin> NamedPins::store_pin(std::string_view name, Offset offset,
+                                      const PinOptions& options) {
   PinList pins = list();
   auto pin = pin_position(pins, name);
   if (pin == pins.end() || pin->name != name) {
@@ -125,21 +146,22 @@ Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinO
 }
 
 Result<void> NamedPins::remove(std::string_view name) {
-  const auto retention_waits = core_.pins.lock();
-  const std::lock_guard lock(structure_.mutex);
+  const MutexLock lock(versions_.locks.change);
   PinList pins = list();
   if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) != 0)
     VARVE_TRY(store(std::move(pins)));
-  return remove_from_reader(name);
+  VARVE_TRY(remove_from_reader(name));
+  core_.position_moved();
+  return {};
 }
 
-Result<void> NamedPins::lower_to(Offset end) {
+Result<void> NamedPins::lower_to(Offset end, const MutexLock& /*change*/) {
   PinList pins = list();
   return lower_pins(pins, end) ? store(std::move(pins)) : Result<void>();
 }
 
-Result<void> NamedPins::rewrite_if_deleted() {
-  if (structure_.retired) return {};
+Result<void> NamedPins::rewrite_if_deleted(const MutexLock& /*change*/) {
+  if (versions_.is_retired()) return {};
   if (const std::lock_guard lock(mutex_); pins_.empty()) return {};
   const auto status = core_.storage->stat(pins_name);
   if (status || !is_missing(status.error())) return {};
@@ -149,7 +171,7 @@ Result<void> NamedPins::rewrite_if_deleted() {
 
 template <class Change>
 Result<void> NamedPins::change_files(const Change& change) {
-  if (structure_.retired) return Errc::closed;
+  if (versions_.is_retired()) return Errc::closed;
   if (core_.failure.happened()) return core_.failure.answer();
   if (auto stored = change(); !stored) {
     if (is_transient(stored.error())) return stored;
@@ -161,14 +183,13 @@ Result<void> NamedPins::change_files(const Change& change) {
 
 Result<void> NamedPins::allow_readers() {
   if (has_readers_) return {};
-  const auto retention_waits = core_.pins.lock();
-  const std::lock_guard lock(structure_.mutex);
+  const MutexLock lock(versions_.locks.change);
   return change_files([&] { return admit_readers(); });
 }
 
 // Readers empty the log, so neither their moves nor the trims that follow may need free space.
 Result<void> NamedPins::admit_readers() {
-  structure_.manifest->reserve_space();
+  versions_.reserve_space();
   for (const NamedPin& pin : list()) reserve_reader_pin(*core_.storage, pin.name);
   VARVE_TRY(create_readers_file(*core_.storage));  // syncs the names
   has_readers_ = true;
@@ -207,17 +228,18 @@ std::optional<NamedPin> NamedPins::find(std::string_view name) const {
 
 Result<PinList> NamedPins::list_all(std::string_view name) const {
   if (!has_readers_) return list();
-  const auto log = structure_.manifest->look([](const ManifestFacts& now) { return now; });
-  return with_reader_pins(list(), *core_.storage, log, name);
+  const auto log = core_.current.facts();
+  return with_reader_pins(list(), *core_.storage, *log, name);
 }
 
-Result<std::optional<std::uint64_t>> NamedPins::lowest(LogTime time) const {
+Result<std::optional<Hold>> NamedPins::lowest(LogTime time) const {
+  const HoldKind kind = core_.replicated ? HoldKind::pin : HoldKind::reader;
   if (has_readers_) {
     VARVE_TRY_ASSIGN(const PinList all, list_all());
-    return lowest_unexpired(all, time);
+    return lowest_unexpired(all, kind, time);
   }
   const std::lock_guard lock(mutex_);
-  return lowest_unexpired(pins_, time);
+  return lowest_unexpired(pins_, kind, time);
 }
 
 Result<TrimPass> NamedPins::begin_trim() const {

@@ -7,10 +7,12 @@
 #include <optional>
 #include <string_view>
 
-#include "maintenance/log_structure.hpp"
 #include "maintenance/pin_file.hpp"
 #include "maintenance/reader_pins.hpp"
+#include "varve/detail/append/log_flusher.hpp"
+#include "varve/detail/base/holds.hpp"
 #include "varve/detail/state/readers_file.hpp"
+#include "varve/detail/version/version_set.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -22,13 +24,14 @@ Result<void> check_pin_arguments(std::string_view name, const PinOptions& option
 Result<void> check_pin_count(std::size_t count);
 Error pin_out_of_range(Offset offset, OffsetRange log, bool replicated);
 
-// Thread-safe. Changes hold Pins::lock(), so retention never acts on a list that is being replaced,
-// and the structure's lock, so nothing is written after the log was closed.
+// Thread-safe. Changes hold the change lock, so retention never acts on a list that is being
+// replaced, and nothing is written after the log was closed.
 class NamedPins {
  public:
-  explicit NamedPins(LogStructure& structure)
-      : structure_(structure),
-        core_(*structure.core),
+  NamedPins(VersionSet& versions, LogFlusher& flusher)
+      : versions_(versions),
+        flusher_(flusher),
+        core_(versions.core),
         file_(*core_.storage, core_.log, /*is_replica=*/core_.options.replicator != nullptr) {}
 
   // Loads the pins. Must be called before the first append and before retention runs.
@@ -37,16 +40,16 @@ class NamedPins {
   // Turns on Options::reader_pins.
   Result<void> allow_readers();
 
-  // See Log::pin and Log::unpin. The caller keeps the log's suffix from being truncated.
+  // See Log::pin and Log::unpin.
   Result<NamedPin> set(std::string_view name, Offset offset, const PinOptions& options);
   Result<void> remove(std::string_view name);
 
-  // Moves the pins above `end` to `end`. The caller holds both locks.
-  Result<void> lower_to(Offset end);
+  // Moves the pins above `end` to `end`.
+  Result<void> lower_to(Offset end, const MutexLock& change);
 
   // Writes the file again if another program has deleted it. Otherwise retention would delete the
-  // pinned records after the next restart. The caller holds the structure's lock.
-  Result<void> rewrite_if_deleted();
+  // pinned records after the next restart.
+  Result<void> rewrite_if_deleted(const MutexLock& change);
 
   // These two return only the pins in PINS.
   PinList list() const;
@@ -56,24 +59,27 @@ class NamedPins {
   bool has_readers() const noexcept { return has_readers_; }
   Result<PinList> list_all(std::string_view name = {}) const;
 
-  // The lowest offset of a pin that has not expired.
-  Result<std::optional<std::uint64_t>> lowest(LogTime time) const;
+  // The lowest pin that has not expired. Without replicas, a named reader is such a pin too.
+  Result<std::optional<Hold>> lowest(LogTime time) const;
 
-  // To be held, under Pins::lock(), from before lowest() until the start has moved.
+  // To be held, under the change lock, from before lowest() until the start has moved.
   Result<TrimPass> begin_trim() const;
 
  private:
   Result<void> check_offset(std::string_view name, Offset offset) const;
+  Result<NamedPin> set_in_file(std::string_view name, Offset offset, const PinOptions& options);
+  Result<NamedPin> store_pin(std::string_view name, Offset offset, const PinOptions& options);
   Result<void> admit_readers();
   Result<void> store(PinList pins);
   Result<void> remove_from_reader(std::string_view name);
   template <class Change>
   Result<void> change_files(const Change& change);
 
-  LogStructure& structure_;
+  VersionSet& versions_;
+  LogFlusher& flusher_;
   LogCore& core_;
   PinFile file_;
-  std::atomic<bool> has_readers_{false};  // set under both locks
+  std::atomic<bool> has_readers_{false};  // set under the change lock
   mutable std::mutex mutex_;              // of pins_; never held during I/O
   PinList pins_;
 };

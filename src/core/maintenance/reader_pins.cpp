@@ -55,7 +55,7 @@ NamedPin removal_of(std::string_view name) {
 // Returns when every trim that may have missed a pin stored before the call is in the manifest.
 Result<void> await_trims(LogCore& core) {
   if (core.refresher) return TrimPass::await_end(*core.storage);
-  const auto no_trim = core.pins.lock();
+  core.locks.await_deletion();
   return {};
 }
 

@@ -9,7 +9,7 @@
 #include <unordered_map>
 
 #include "varve/detail/segment/segment_meta.hpp"
-#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/segment_cache.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -24,7 +24,7 @@ class SegmentAges {
     std::int64_t now_ms = 0;
   };
 
-  explicit SegmentAges(SegmentSet& segments) : segments_(segments) {}
+  explicit SegmentAges(SegmentCache& segments) : segments_(segments) {}
 
   // Returns a time that is not before the last append to sealed[i], or nullopt if none is known.
   // This is the append time, unless that is in the future (see clock_skew.hpp). Then it is derived
@@ -36,7 +36,7 @@ class SegmentAges {
   std::optional<std::int64_t> successor_created(const View& log, std::size_t i) const;
   std::int64_t first_seen(const View& log, std::size_t i);
 
-  SegmentSet& segments_;
+  SegmentCache& segments_;
   std::mutex mutex_;
   std::unordered_map<std::uint64_t, std::int64_t> seen_sealed_;  // by segment id
 };

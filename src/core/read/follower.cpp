@@ -45,7 +45,11 @@ SegmentMeta Follower::active_meta() {
 Result<void> Follower::adopt(Recovered recovered) {
   if (recovered.active) VARVE_TRY(map_whole(*recovered.active));
   const Manifest& manifest = recovered.manifest;
-  const auto readers_wait = note_truncation(manifest);
+  const auto before = core_.current.list();
+  const auto list = std::make_shared<SegmentList>();
+  auto next =
+      std::make_shared<LogVersion>(LogVersion{std::make_shared<ManifestFacts>(manifest), list});
+  NewBounds bounds{recovered.end.next_offset, 0, find_truncation(manifest)};
   // It counts as adopted when all of it is: where memory runs out on the way, the next look begins
   // anew.
   generation_ = 0;
@@ -53,12 +57,11 @@ Result<void> Follower::adopt(Recovered recovered) {
   walk_.reset();
   growing_.reset();
   next_segment_id_ = manifest.next_segment_id;
-  epoch_ = std::max(manifest.epoch(), recovered.active ? recovered.active->scan.epoch : 0);
+  const auto epoch =
+      std::max(manifest.epoch(), recovered.active ? recovered.active->scan.epoch : 0);
   cutting_ = manifest.truncating;
   end_ = recovered.end;
   durable_position_ = std::max(durable_position_, end_.next_position);
-  const auto before = core_.segments.list();
-  auto list = std::make_shared<SegmentList>();
   std::unordered_set<std::uint64_t> kept;
   for (const SegmentMeta& meta : manifest.segments) {
     kept.insert(meta.id);
@@ -69,44 +72,39 @@ Result<void> Follower::adopt(Recovered recovered) {
     list->sealed.push_back(segment.meta);
   }
   core_.replicated = manifest.replicated;
-  const auto checkpoint_waits = core_.checkpoint.set(manifest.checkpoint);
-  core_.marks.start.store(manifest.start_offset, std::memory_order_release);
   core_.cleaned.store(manifest.cleaned_offset, std::memory_order_relaxed);
   if (recovered.active) {
     durable_position_ = recovered.active->meta.base_position;
-    follow(*std::move(recovered.active), std::move(list));
-  } else {
-    core_.segments.publish(std::move(list));
+    follow(*std::move(recovered.active), *list);
   }
+  // Another writer's recovery may have taken back what was never durable, but only replicas take
+  // back what was. What is found now is an estimate, but for what was truncated: that was durable.
+  std::uint64_t known = core_.replicated ? 0 : core_.marks.durable.load();
+  if (bounds.truncation) known = std::min(known, bounds.truncation->end);
+  bounds.durable = std::min(std::max({known, manifest.start_offset, recovered.durable_offset}),
+                            end_.next_offset);
+  core_.current.publish(nullptr, std::move(next), bounds);
+  epoch_ = epoch;
   // Files that are gone take room for as long as they are open.
   std::vector<SegmentMeta> gone;
   for (const SegmentMeta& meta : before->sealed)
     if (!kept.contains(meta.id)) gone.push_back(meta);
   core_.segments.forget(gone);
-  // Another writer's recovery may have taken back what was never durable, but only replicas take
-  // back what was. What is found now is an estimate, but for what was truncated: that was durable.
-  const std::uint64_t known =
-      std::max(manifest.start_offset, core_.replicated ? 0 : core_.marks.durable.load());
-  core_.marks.end.store(end_.next_offset, std::memory_order_release);
-  core_.marks.durable.store(std::min(std::max(known, recovered.durable_offset), end_.next_offset),
-                            std::memory_order_release);
   publish_marks();
   generation_ = manifest.generation;
   return {};
 }
 
-// The writer has truncated the suffix if a new epoch begins below the known end. Readers wait for
-// the returned lock before they look at the log again.
-std::unique_lock<std::mutex> Follower::note_truncation(const Manifest& manifest) {
+// The writer has truncated the suffix if a new epoch begins below the known end.
+std::optional<Truncations::Range> Follower::find_truncation(const Manifest& manifest) {
   const auto begun = std::find_if(manifest.epochs.begin(), manifest.epochs.end(),
                                   [&](const EpochStart& one) { return one.epoch > epoch_; });
   if (manifest.replicated || begun == manifest.epochs.end()) return {};
   durable_position_ = 0;
-  Watermarks& marks = core_.marks;
-  if (begun->offset >= marks.end.load()) return {};
-  auto lock = core_.truncations.add(begun->offset, marks.end.load());
-  marks.durable.store(std::min(marks.durable.load(), begun->offset));
-  return lock;
+  const std::uint64_t end = core_.marks.end.load();
+  if (begun->offset >= end) return {};
+  core_.truncations.reserve();
+  return Truncations::Range{begun->offset, end};
 }
 
 // Maps a segment as large as it may become.
@@ -115,12 +113,12 @@ Result<void> Follower::map_whole(const TailSegment& segment) {
       std::max<std::uint64_t>(segment.file->header.capacity, segment.file_size), MapMode::read);
 }
 
-// Goes on with a mapped segment where its scan ended, and shows it after the sealed ones of
+// Goes on with a mapped segment where its scan ended, and puts it after the sealed ones of
 // `list`.
-void Follower::follow(TailSegment segment, std::shared_ptr<SegmentList> list) {
+void Follower::follow(TailSegment segment, SegmentList& list) {
   // All memory first, so that it goes on there or stays where it was.
   std::string name = segment.file->name;
-  list->active = std::make_shared<ActiveView>(
+  list.active = std::make_shared<ActiveView>(
       ActiveView{segment.file, segment.index, segment.meta.id, segment.meta.base_offset});
   file_ = std::move(segment.file);
   meta_ = segment.meta;
@@ -131,7 +129,12 @@ void Follower::follow(TailSegment segment, std::shared_ptr<SegmentList> list) {
   if (segment.scan.open_frame && state.next_offset == segment.scan.end.next_offset)
     state = segment.scan.before_open;
   walk_.emplace(FrameReader(*source_, file_->header.salt), state, segment.scan.far_ended);
-  core_.segments.publish(std::move(list));
+}
+
+void Follower::follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list) {
+  auto next = std::make_shared<LogVersion>(LogVersion{core_.current.facts(), list});
+  follow(std::move(segment), *list);
+  core_.current.publish(nullptr, std::move(next));
 }
 
 Result<void> Follower::refresh() {
@@ -293,7 +296,7 @@ Result<void> Follower::map_again() {
   same.scan.far_end = walk_->state();
   same.scan.far_ended = walk_->ended();
   growing_.reset();
-  follow(std::move(same), std::make_shared<SegmentList>(*core_.segments.list()));
+  follow_and_publish(std::move(same), std::make_shared<SegmentList>(*core_.current.list()));
   return {};
 }
 
@@ -374,7 +377,7 @@ Result<bool> Follower::enter_successor() {
   next.meta.base_offset = end_.next_offset;
   next.meta.base_sequence = end_.next_sequence;
   next.meta.base_position = end_.next_position;
-  auto list = std::make_shared<SegmentList>(*core_.segments.list());
+  auto list = std::make_shared<SegmentList>(*core_.current.list());
   if (walk_) {
     meta_.end_offset = end_.next_offset;
     meta_.end_sequence = end_.next_sequence;
@@ -386,7 +389,7 @@ Result<bool> Follower::enter_successor() {
   }
   next.scan.far_end.next_offset = end_.next_offset;
   next.scan.far_end.next_sequence = end_.next_sequence;
-  follow(std::move(next), std::move(list));
+  follow_and_publish(std::move(next), std::move(list));
   return true;
 }
 

@@ -40,8 +40,9 @@ class Follower final : public Refresher {
 
  private:
   static Result<void> map_whole(const TailSegment& segment);
-  void follow(TailSegment segment, std::shared_ptr<SegmentList> list);
-  std::unique_lock<std::mutex> note_truncation(const Manifest& manifest);
+  void follow(TailSegment segment, SegmentList& list);
+  void follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list);
+  std::optional<Truncations::Range> find_truncation(const Manifest& manifest);
   Result<void> catch_up();
   Result<void> walk();
   Result<bool> grow();

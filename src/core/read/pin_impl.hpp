@@ -14,9 +14,11 @@
 namespace varve::inline v0 {
 
 struct Pin::Impl {
-  // The caller holds the lock of the pins.
+  // The caller checks afterwards that the log still has the offset.
   Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset, bool ages = true)
-      : core(std::move(of)), place(core->pins.add({offset, now(), ages})) {}
+      : core(std::move(of)), place(core->pins.add({offset, now(), ages})) {
+    core->locks.await_deletion();
+  }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {

@@ -28,8 +28,8 @@ namespace {
 Result<void> follow_successors(LogCore& core) {
   VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core.storage));
   if (!manifest || manifest->log != core.log) return {};
-  auto draft = core.segments.draft();
-  const std::vector<SegmentMeta> before = draft.list->sealed.all();
+  const auto base = core.current.get();
+  const std::vector<SegmentMeta> before = base->segments->sealed.all();
   const std::uint64_t end = before.empty() ? 0 : before.back().end_offset;
   std::vector<SegmentMeta> now;
   for (const SegmentMeta& meta : manifest->segments)
@@ -43,10 +43,11 @@ Result<void> follow_successors(LogCore& core) {
     return a.id == b.id && a.end_position == b.end_position;  // replicas take entries back
   };
   if (std::equal(now.begin(), now.end(), before.begin(), before.end(), same)) return {};
-  if (manifest->start_offset > core.marks.start.load())
-    core.marks.start.store(manifest->start_offset, std::memory_order_release);
-  draft.list->sealed = SegmentTable(now);
-  core.segments.publish(std::move(draft));
+  auto facts = std::make_shared<ManifestFacts>(*base->facts);
+  facts->start_offset = std::max(facts->start_offset, manifest->start_offset);
+  auto list = std::make_shared<SegmentList>(SegmentList{SegmentTable(now), base->segments->active});
+  // If that is refused, another reader has just done the same.
+  core.current.publish(base.get(), std::make_shared<LogVersion>(LogVersion{facts, list}));
   return {};
 }
 
@@ -67,9 +68,9 @@ Result<bool> Reader::Impl::see() {
   agreed_ = core_->marks.committed.load(std::memory_order_acquire);
   // The list after the mark: it then holds the segment of every offset below the mark.
   const std::uint64_t end = core_->visible_end(options_.visible);
-  if (core_->segments.version() != version_) {
-    version_ = core_->segments.version();
-    list_ = core_->segments.list();
+  if (core_->current.list_number() != version_) {
+    version_ = core_->current.list_number();
+    list_ = core_->current.list();
     // It may be sealed now, or end elsewhere, for replicas take entries back: look again.
     if (in_segment_ && (in_active_ || core_->replicated)) leave_segment();
   }
@@ -157,9 +158,9 @@ Result<void> Reader::Impl::enter_segment() {
 Result<bool> Reader::Impl::renew_list(const Error& error) {
   if (error != Errc::corrupt && !is_missing(error)) return false;
   VARVE_TRY(look_again(*core_));
-  if (core_->segments.version() == version_) return false;
-  version_ = core_->segments.version();
-  list_ = core_->segments.list();
+  if (core_->current.list_number() == version_) return false;
+  version_ = core_->current.list_number();
+  list_ = core_->current.list();
   return true;
 }
 

@@ -1,5 +1,5 @@
 // The count of open segments is compiled, so that a process has one however it links varve.
-#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/segment_cache.hpp"
 
 namespace varve::inline v0::detail {
 

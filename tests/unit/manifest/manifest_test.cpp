@@ -195,22 +195,5 @@ TEST_CASE("manifest: storing replaces it as a whole, or not at all", "[manifest]
   }
 }
 
-TEST_CASE("manifest: its keeper keeps the old one when the new one cannot be stored",
-          "[manifest]") {
-  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
-  ManifestKeeper keeper(*storage, make_manifest());
-  storage->inject({.ops = {StorageOp::write}});
-  CHECK(!keeper.update([](Manifest& manifest) { manifest.start_offset = 6; }));
-  CHECK(keeper.snapshot().start_offset == 5);
-  CHECK(keeper.snapshot().generation == 10);  // used up: who knows whether the medium has it
-  REQUIRE(keeper.update([](Manifest& manifest) { manifest.start_offset = 7; }));
-  CHECK(keeper.snapshot().start_offset == 7);
-  CHECK(keeper.snapshot().generation == 11);
-  CHECK((*load_manifest(*storage))->start_offset == 7);
-  keeper.forget_dropped({{1, 0}});
-  REQUIRE(keeper.snapshot().dropped.size() == 1);
-  CHECK(keeper.snapshot().dropped[0].id == 2);
-}
-
 }  // namespace
 }  // namespace varve

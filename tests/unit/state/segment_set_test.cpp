@@ -1,5 +1,3 @@
-#include "varve/detail/state/segment_set.hpp"
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +9,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/state/segment_cache.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve {
@@ -44,7 +43,7 @@ TEST_CASE("segment set: a list finds the segment that holds an offset", "[segmen
 }
 
 TEST_CASE("segment set: a draft is seen when it is published, and not before", "[segment_set]") {
-  SegmentSet set(make_memory_storage(), {1, 2}, 1024);
+  SegmentCache set(make_memory_storage(), {1, 2}, 1024);
   const std::uint64_t before = set.version();
   const auto old = set.list();
   {
@@ -64,7 +63,7 @@ TEST_CASE("segment set: a draft is seen when it is published, and not before", "
 struct OpenedSet {
   std::shared_ptr<FaultyStorage> storage;
   Manifest manifest;
-  std::unique_ptr<SegmentSet> set;
+  std::unique_ptr<SegmentCache> set;
 
   explicit OpenedSet(const test::Files& files = test::make_closed_log({.durable = 700})) {
     storage = std::make_shared<FaultyStorage>(test::memory_with(files));
@@ -72,7 +71,7 @@ struct OpenedSet {
     REQUIRE(loaded.has_value());
     manifest = **loaded;
     REQUIRE(manifest.segments.size() >= 3);
-    set = std::make_unique<SegmentSet>(storage, manifest.log, 1024);
+    set = std::make_unique<SegmentCache>(storage, manifest.log, 1024);
     auto list = std::make_shared<SegmentList>();
     list->sealed = SegmentTable(manifest.segments);
     set->publish(std::move(list));
@@ -134,7 +133,7 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   const OpenedSet bench(test::make_closed_log({.durable = 2000}));
   const std::vector<SegmentMeta>& segments = bench.manifest.segments;
   REQUIRE(segments.size() > 7);
-  SegmentSet set(bench.storage, bench.manifest.log, 1024, Access::read_only);
+  SegmentCache set(bench.storage, bench.manifest.log, 1024, Access::read_only);
   set.publish(std::make_shared<SegmentList>(*bench.set->list()));
   int watches = 0;
   set.on_many([&] { return ++watches > 0; });

@@ -10,10 +10,13 @@ namespace varve::detail {
 namespace {
 
 TEST_CASE("truncations: one that still shows the old end does not count as completed", "[state]") {
-  Truncations truncations;
+  Mutex mutex;
+  Truncations truncations(mutex);
   CHECK(truncations.completed() == 0);
   std::atomic<int> end{10};
-  auto truncating = truncations.add(4);
+  truncations.reserve();
+  MutexLock truncating(mutex);
+  truncations.add({4}, truncating);
   auto consistent =
       std::async(std::launch::async, [&] { return truncations.completed() == 1 && end == 4; });
   (void)consistent.wait_for(std::chrono::milliseconds(100));  // for a reader that does not wait

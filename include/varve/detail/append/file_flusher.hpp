@@ -14,8 +14,8 @@
 
 #include "varve/detail/append/group_commit.hpp"
 #include "varve/detail/append/write_policy.hpp"
-#include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
+#include "varve/detail/version/version_set.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -57,13 +57,12 @@ class FileFlusher {
   };
 
   // The log is durable up to `position`. All references outlive it.
-  FileFlusher(LogCore& core, ManifestKeeper& manifest, FlushSource& source, std::mutex& mutex,
-              std::uint64_t position)
-      : core_(core),
-        manifest_(manifest),
+  FileFlusher(VersionSet& versions, FlushSource& source, std::mutex& mutex, std::uint64_t position)
+      : core_(versions.core),
+        versions_(versions),
         source_(source),
         mutex_(mutex),
-        commit_(core, /*delays=*/core.options.replicator == nullptr),  // replicators batch
+        commit_(core_, /*delays=*/core_.options.replicator == nullptr),  // replicators batch
         durable_position_(position),
         synced_position_(position) {}
 
@@ -238,14 +237,7 @@ class FileFlusher {
     bool listed = false;
     lock.unlock();
     (void)guarded([&] {
-      const SegmentMeta first = source_.unrecorded_after(0);
-      const auto stored = manifest_.update([&](Manifest& manifest) {
-        if (!manifest.segments.empty() && !manifest.segments.back().sealed) return;
-        manifest.segments.push_back(first);
-        manifest.next_segment_id = std::max(manifest.next_segment_id, first.id + 1);
-      });
-      if (!stored && !is_transient(stored.error())) core_.fail(stored.error());
-      listed = stored.has_value();
+      listed = versions_.commit(FactsEdit{.tail = source_.unrecorded_after(0)}).has_value();
     });
     lock.lock();
     // The next flush tries again, unless the log is closing and may then have another writer.
@@ -254,7 +246,7 @@ class FileFlusher {
   }
 
   LogCore& core_;
-  ManifestKeeper& manifest_;
+  VersionSet& versions_;
   FlushSource& source_;
   std::mutex& mutex_;  // held for every change of the fields after commit_
   GroupCommit commit_;

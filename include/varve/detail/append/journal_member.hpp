@@ -19,11 +19,11 @@ class JournalMember final : SharedFlush::Member {
  public:
   // Keeps the journal alive until close(). All references outlive it. It resumes the manifest's
   // lease, if recovery has left one.
-  JournalMember(std::shared_ptr<SharedFlush> journal, LogCore& core, ManifestKeeper& manifest,
-                FlushSource& source, std::mutex& mutex, FileFlusher& files)
+  JournalMember(std::shared_ptr<SharedFlush> journal, VersionSet& versions, FlushSource& source,
+                std::mutex& mutex, FileFlusher& files)
       : journal_(std::move(journal)),
-        core_(core),
-        manifest_(manifest),
+        core_(versions.core),
+        versions_(versions),
         source_(source),
         mutex_(mutex),
         files_(files),
@@ -103,9 +103,7 @@ class JournalMember final : SharedFlush::Member {
   using Steady = std::chrono::steady_clock;
 
   JournalStore& store() const noexcept { return journal_->store(); }
-  std::uint64_t listed_lease() const noexcept {
-    return manifest_.look([](const ManifestFacts& now) { return now.journal.lease; });
-  }
+  std::uint64_t listed_lease() const noexcept { return core_.current.facts()->journal.lease; }
   bool is_usable() const noexcept { return lease_ != 0 && files_.is_settled() && !core_.closed; }
 
   static std::uint64_t end_of(const SegmentWriter& active) noexcept {
@@ -197,7 +195,7 @@ class JournalMember final : SharedFlush::Member {
     if (lease_ == 0) return;
     const GroupCommit::Lead lead = files_.commit().become_leader();
     if (core_.closed.load() || core_.failure.happened()) return;
-    JournalMark mark = manifest_.look([](const ManifestFacts& now) { return now.journal; });
+    JournalMark mark = core_.current.facts()->journal;
     const std::uint32_t renewals = store().leases().renewals(mark.lease).value_or(0);
     if (std::exchange(mark.renewals, renewals) < renewals) (void)store_mark(mark);
   }
@@ -217,17 +215,15 @@ class JournalMember final : SharedFlush::Member {
       store().release(mark.lease);
   }
 
-  // If it is unknown which manifest is durable, the log fails.
   bool store_mark(const JournalMark& mark) noexcept {
-    const auto stored = keep_failure(
-        [&] { return manifest_.update([&](Manifest& manifest) { manifest.journal = mark; }); });
-    if (!stored && !is_transient(stored.error())) core_.fail(stored.error());
-    return stored.has_value();
+    bool stored = false;
+    (void)guarded([&] { stored = versions_.commit(FactsEdit{.journal = mark}).has_value(); });
+    return stored;
   }
 
   std::shared_ptr<SharedFlush> journal_;
   LogCore& core_;
-  ManifestKeeper& manifest_;
+  VersionSet& versions_;
   FlushSource& source_;
   std::mutex& mutex_;
   FileFlusher& files_;

@@ -17,12 +17,12 @@ namespace varve::inline v0::detail {
 class LogFlusher {
  public:
   // See FileFlusher. `journal` may be null.
-  LogFlusher(LogCore& core, ManifestKeeper& manifest, FlushSource& source, std::mutex& mutex,
-             std::uint64_t position, std::shared_ptr<SharedFlush> journal)
-      : core_(core), mutex_(mutex), files_(core, manifest, source, mutex, position) {
+  LogFlusher(VersionSet& versions, FlushSource& source, std::mutex& mutex, std::uint64_t position,
+             std::shared_ptr<SharedFlush> journal)
+      : core_(versions.core), mutex_(mutex), files_(versions, source, mutex, position) {
     if (journal) {
-      member_ = std::make_unique<JournalMember>(std::move(journal), core, manifest, source, mutex,
-                                                files_);
+      member_ =
+          std::make_unique<JournalMember>(std::move(journal), versions, source, mutex, files_);
     }
   }
 

@@ -52,12 +52,12 @@ class KeyScan {
       if (core_.refresher) VARVE_TRY(core_.refresher->refresh_structure());
       if (core_.refresher) VARVE_TRY(core_.refresher->refresh());
       const std::uint64_t end = core_.marks.end.load();
-      const auto list = core_.segments.list();
+      const auto list = core_.current.list();
       found_.clear();
       auto added = add_list(*list, end);
       if (added || attempt == attempts_beside_writer) return added;
       if (core_.refresher) VARVE_TRY(core_.refresher->refresh_structure());
-      if (core_.segments.list() == list) return added;
+      if (core_.current.list() == list) return added;
     }
   }
 

@@ -5,9 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <iterator>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,7 +15,6 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_format.hpp"
-#include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -195,105 +192,6 @@ Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest
   return stored;
 }
 Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest);
-
-// The manifest of a log that is open for writing. Any thread.
-class ManifestKeeper {
- public:
-  ManifestKeeper(StorageBackend& storage, Manifest manifest)
-      : storage_(&storage),
-        segments_(manifest.segments),
-        facts_(std::move(manifest)),
-        stored_generation_(facts_.generation) {}
-
-  // Calls `mark` now and after each change, with the generation that was last stored or opened. It
-  // runs under the lock and must not throw. Empty: stop.
-  using Mark = std::function<void(const ManifestFacts& now, std::uint64_t stored_generation)>;
-  void on_stored(Mark mark) noexcept {
-    const std::lock_guard lock(mutex_);
-    mark_.swap(mark);
-    mark_locked();
-  }
-
-  Manifest snapshot() const {
-    const std::lock_guard lock(mutex_);
-    return whole();
-  }
-
-  // What `look` makes of the facts, which are not copied for it.
-  template <class Look>
-  auto look(Look look) const {
-    const std::lock_guard lock(mutex_);
-    return look(facts_);
-  }
-
-  SegmentTable segments() const {
-    const std::lock_guard lock(mutex_);
-    return segments_;
-  }
-
-  // Applies `change` to the manifest and stores the result. On an error the old one stands, on disk
-  // as here, unless the medium failed between renaming and syncing the name.
-  template <class Change>
-  Result<void> update(Change change) {
-    const std::lock_guard lock(mutex_);
-    Manifest next = whole();
-    change(next);
-    // Even if it cannot be stored this version may have reached the medium, so its number is never
-    // used again.
-    next.generation = ++facts_.generation;
-    SegmentTable segments(next.segments);
-    // The error itself: for a copy there may be no memory.
-    if (auto stored = store_manifest(*storage_, next); !stored) return stored;
-    segments_ = std::move(segments);
-    facts_ = std::move(next);
-    stored_generation_ = facts_.generation;
-    mark_locked();
-    renew_spare_locked();
-    return {};
-  }
-
-  // From now on keeps a spare, so that update() needs no free space. A log gets one by itself once
-  // it has grown to this size; a smaller one has little to free.
-  static constexpr std::uint64_t spare_from_bytes = 256u << 10;
-  void reserve_space() noexcept {
-    const std::lock_guard lock(mutex_);
-    keeps_spare_ = true;
-    renew_spare_locked();
-  }
-
-  // To be called when space was freed: another program may have taken that of the last spare.
-  void renew_spare() noexcept {
-    const std::lock_guard lock(mutex_);
-    renew_spare_locked();
-  }
-
-  // Leaves these out from the next update on: their files are gone.
-  void forget_dropped(const std::vector<DroppedSegment>& gone) {
-    const std::lock_guard lock(mutex_);
-    facts_.forget_dropped(gone);
-    mark_locked();
-  }
-
- private:
-  Manifest whole() const { return {facts_, segments_.all()}; }
-
-  void mark_locked() const noexcept {
-    if (mark_) mark_(facts_, stored_generation_);
-  }
-
-  void renew_spare_locked() noexcept {
-    if (keeps_spare_ || facts_.next_position >= spare_from_bytes)
-      keep_manifest_spare(*storage_, facts_, segments_.size());
-  }
-
-  StorageBackend* storage_;
-  mutable std::mutex mutex_;
-  SegmentTable segments_;
-  ManifestFacts facts_;
-  std::uint64_t stored_generation_;  // a failed update raises only that of facts_
-  Mark mark_;
-  bool keeps_spare_ = false;
-};
 
 // Layout (docs/internals/format.md): a fixed part, then epochs, segments, dropped segments and what
 // compacted ones replaced, then the check.

@@ -44,12 +44,10 @@ class ReplicaState {
 
   ReplicaState(const ReplicaState&) = delete;
   ReplicaState& operator=(const ReplicaState&) = delete;
-  ~ReplicaState() {
-    if (manifest_) manifest_->on_stored({});
-  }
+  ~ReplicaState() = default;
 
-  // From now on keeps the sync mark of that manifest. Call it at most once.
-  void mark_syncs_of(std::shared_ptr<ManifestKeeper> manifest);
+  // To be called with each manifest that is stored: keeps its sync mark, and shows a truncation.
+  void note_manifest(const ManifestFacts& now) noexcept;
 
   // The state as of the last save that returned, or of a later one that did not.
   Bytes state() const noexcept { return state_; }
@@ -101,7 +99,6 @@ class ReplicaState {
   std::unique_ptr<StorageFile> file_;
   ReplicaLayout layout_;
   const SyncMarks marks_;
-  std::shared_ptr<ManifestKeeper> manifest_;
   std::unique_ptr<StorageMapping> mapping_;
   std::vector<std::byte> state_;
   std::uint64_t generation_ = 0;
@@ -168,16 +165,15 @@ inline Result<Latest> ReplicaState::read_durable(const StorageBackend& storage, 
 
 // Recovery has made an unclean manifest durable. A closed log has no marks: it may be replaced by a
 // copy that is not synced.
-inline void ReplicaState::mark_syncs_of(std::shared_ptr<ManifestKeeper> manifest) {
-  manifest_ = std::move(manifest);
-  manifest_->on_stored([this](const ManifestFacts& now, std::uint64_t generation) {
-    const std::lock_guard lock(shown_mutex_);
-    is_closed_ = now.clean;
-    show_sync_mark();
-    const bool holds = !is_closed_ && now.dropped.empty();
-    store_release(mapping_->data() + SyncMarks::manifest_at,
-                  holds ? marks_.of_manifest(now.log, generation) : 0);
-  });
+inline void ReplicaState::note_manifest(const ManifestFacts& now) noexcept {
+  std::unique_lock lock(shown_mutex_);
+  is_closed_ = now.clean;
+  show_sync_mark();
+  const bool holds = !is_closed_ && now.dropped.empty();
+  store_release(mapping_->data() + SyncMarks::manifest_at,
+                holds ? marks_.of_manifest(now.log, now.generation) : 0);
+  lock.unlock();
+  if (now.truncating) show_truncation();
 }
 
 // Returns the generation that was marked before. 0 removes the mark.

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 
+#include "varve/detail/base/holds.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/options.hpp"
 
@@ -21,11 +22,8 @@ class Pins {
   };
   using Place = std::list<One>::iterator;
 
-  // Held by whoever makes a pin, or moves the log's start by what the pins allow, which waits for
-  // the disk. Moving and removing pins does not: they then allow more than was thought.
-  std::unique_lock<std::mutex> lock() { return std::unique_lock(start_mutex_); }
-
-  Place add(One one) {  // under lock()
+  // See StructureLocks::await_deletion().
+  Place add(One one) {
     const std::lock_guard lock(mutex_);
     return pins_.insert(pins_.end(), one);
   }
@@ -49,21 +47,20 @@ class Pins {
     for (One& one : pins_) one.offset = std::min(one.offset, end);
   }
 
-  // The lowest offset pinned by any that is not older than it may be.
-  std::optional<std::uint64_t> lowest(const Retention& retention,
-                                      std::int64_t now_ms) const noexcept {
+  // The lowest pin that is not older than it may be.
+  std::optional<Hold> lowest(const Retention& retention, std::int64_t now_ms) const noexcept {
     const std::lock_guard lock(mutex_);
-    std::optional<std::uint64_t> found;
+    std::optional<Hold> found;
     for (const One& one : pins_) {
       const bool ages = one.ages && retention.pin_age > retention.pin_age.zero();
       if (ages && age_at(now_ms, one.moved_ms) >= retention.pin_age) continue;
-      found = std::min(found.value_or(one.offset), one.offset);
+      if (!found || one.offset < found->offset)
+        found = Hold{HoldKind::pin, one.offset, {}, age_at(now_ms, one.moved_ms)};
     }
     return found;
   }
 
  private:
-  std::mutex start_mutex_;
   mutable std::mutex mutex_;  // of the list; never held for long
   std::list<One> pins_;
 };

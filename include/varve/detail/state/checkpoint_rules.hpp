@@ -15,8 +15,8 @@ namespace varve::inline v0::detail {
 
 // Whether the log can take a checkpoint at `offset` now. `truncations`: Truncations::count() from
 // before the state was written.
-inline Result<void> check_checkpoint_offset(const LogCore& core, const ManifestKeeper& manifest,
-                                            Offset offset, std::uint64_t truncations) {
+inline Result<void> check_checkpoint_offset(const LogCore& core, Offset offset,
+                                            std::uint64_t truncations) {
   if (core.failure.happened()) return core.failure.answer();
   const std::string cannot = "cannot store a checkpoint at offset " + std::to_string(offset.value);
   const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
@@ -30,10 +30,9 @@ inline Result<void> check_checkpoint_offset(const LogCore& core, const ManifestK
   if (const std::uint64_t cut = core.truncations.lowest_since(truncations); cut < offset.value)
     return Error(Errc::offset_out_of_range, cannot + ": the log was truncated at offset " +
                                                 std::to_string(cut) + " while it was written");
+  const auto facts = core.current.facts();
   const std::uint64_t compacted =
-      std::max(core.cleaned.load(), manifest.look([](const ManifestFacts& now) {
-        return now.has_prefix() ? now.prefix_offset : 0;
-      }));
+      std::max(core.cleaned.load(), facts->has_prefix() ? facts->prefix_offset : 0);
   if (offset.value < compacted)
     return Error(Errc::invalid_argument,
                  cannot + ": compaction may have deleted tombstones below offset " +

@@ -8,7 +8,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment.hpp"
-#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/current_version.hpp"
 #include "varve/detail/store/store.hpp"
 
 namespace varve::inline v0::detail {
@@ -28,12 +28,13 @@ inline std::size_t count_before(const SegmentTable& sealed, const SegmentMeta& m
 }
 
 // A segment's first frame, if it is damaged: what precedes the segment is known.
-inline Result<void> repair_begin(const SegmentSet& segments, StorageFile& file, const Segment& held,
-                                 const FrameReader& frames, const FrameFields& first) {
+inline Result<void> repair_begin(const CurrentVersion& current, StorageFile& file,
+                                 const Segment& held, const FrameReader& frames,
+                                 const FrameFields& first) {
   VARVE_TRY_ASSIGN(const Frame found, frames.read({segment_header_bytes}));
   if (found.good()) return {};
   BeginBody begin{held.meta().base_position, 0, 0};
-  const SegmentTable sealed = segments.list()->sealed;
+  const SegmentTable sealed = current.list()->sealed;
   const std::size_t before = count_before(sealed, held.meta());
   if (before > 0) {
     const SegmentMeta predecessor = sealed[before - 1];

@@ -26,7 +26,8 @@
 #include "varve/detail/state/log_clock.hpp"
 #include "varve/detail/state/positions.hpp"
 #include "varve/detail/state/room.hpp"
-#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/segment_cache.hpp"
+#include "varve/detail/state/structure_locks.hpp"
 #include "varve/detail/state/truncations.hpp"
 #include "varve/detail/state/watermarks.hpp"
 #include "varve/error.hpp"
@@ -58,7 +59,7 @@ struct LogCore {
         options(std::move(opened_with)),
         policies(options),
         events(options.logger.get(), storage->describe()),
-        segments(std::move(backend), id, options.index_interval_bytes, options.access) {
+        segments(current, std::move(backend), id, options.index_interval_bytes, options.access) {
     if (options.observer) observers_[observer_count_++] = options.observer.get();
     if (events.has_logger()) observers_[observer_count_++] = &events;
     // From here on they are all in one place.
@@ -72,21 +73,23 @@ struct LogCore {
   Policies policies;  // options.retention and options.compaction as they are now
   EventLog events;
   Watermarks marks;
-  SegmentSet segments;
+  Room room{options};
+  CurrentVersion current{
+      marks, options.log_bytes_max != 0 && options.access == Access::read_write ? &room : nullptr};
+  SegmentCache segments;
   Pins pins;
-  Truncations truncations;
-  CurrentCheckpoint checkpoint;
+  Truncations& truncations = current.truncations();
+  CurrentCheckpoint checkpoint{current};
+  StructureLocks locks;
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
-  Room room{options};
   std::atomic<std::uint64_t> cleaned{0};  // compaction has looked at the records below it
   // Calls of Log::compact() that wait for a pass to end. While there are any, that pass ignores its
   // rate limit.
   std::atomic<int> compactions_waiting{0};
   // A replica is receiving an image, which uses the file names of compaction.
   std::atomic<bool> compaction_suspended{false};
-  std::mutex replacing_files;  // held while files are replaced, or shared with a snapshot
   std::shared_ptr<Refresher> refresher{};  // of a read-only log; null otherwise
   // There: the record that somebody waited for last, and since when.
   std::atomic<std::uint64_t> awaited{~std::uint64_t{0}};
@@ -106,15 +109,15 @@ struct LogCore {
   // Of a replica; set before its background work starts. Null: it has none.
   std::shared_ptr<ReplicaPositions> replica_positions{};
   PositionListener position_listener;
-  // Of a writer without replication. It changes after `truncations` does.
-  std::atomic<std::uint32_t> writer_epoch{0};
 
   // An epoch whose suffix truncations are all in `truncations`.
-  Epoch known_epoch() const { return refresher ? refresher->epoch() : Epoch{writer_epoch.load()}; }
+  Epoch known_epoch() const {
+    return refresher ? refresher->epoch() : Epoch{current.facts()->epoch()};
+  }
 
   // Wakes maintenance if a position that has moved to `offset`, or was removed, may free a segment.
   void position_moved(Offset offset = offset_max) const {
-    const auto list = segments.list();
+    const auto list = current.list();
     if (!list->sealed.empty() && list->sealed.front().end_offset <= offset.value)
       position_listener.notify();
   }

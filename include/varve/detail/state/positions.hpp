@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "varve/detail/state/log_clock.hpp"
+#include "varve/detail/base/holds.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
@@ -34,9 +34,8 @@ class ReplicaPositions {
  public:
   virtual ~ReplicaPositions() = default;
 
-  // The lowest position that has not expired, or nullopt if there is none. An error stops deletion
-  // for now. Called under Pins::lock(), and possibly under the structure's lock.
-  virtual Result<std::optional<std::uint64_t>> lowest(LogTime time) const = 0;
+  // The lowest position, or nullopt if there is none.
+  virtual std::optional<Hold> lowest() const = 0;
 };
 
 // Tells a writer's maintenance that a position has moved. Thread-safe.

@@ -5,9 +5,13 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <mutex>
+#include <optional>
 #include <span>
 #include <string>
+#include <utility>
 
+#include "varve/detail/base/holds.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/state/watermarks.hpp"
 #include "varve/detail/store/format.hpp"
@@ -17,7 +21,7 @@
 
 namespace varve::inline v0::detail {
 
-// Thread-safe, without a lock. Only a change of the segment list can fill or free the log, so an
+// Thread-safe. Only a change of the segment list can fill or free the log, so an
 // append checks one flag.
 class Room {
  public:
@@ -88,11 +92,20 @@ class Room {
     changed_.notify_all();
   }
 
+  // What has stopped the last attempt to delete records, if anything has.
+  void set_holder(std::optional<Hold> hold) noexcept {
+    const std::lock_guard lock(holder_mutex_);
+    holder_ = std::move(hold);
+  }
+
   [[gnu::cold]] Error refusal() const {
-    return {Errc::full, "Options::log_bytes_max is " + std::to_string(bytes_max_) +
+    std::string text = "Options::log_bytes_max is " + std::to_string(bytes_max_);
+    if (const std::lock_guard lock(holder_mutex_); holder_)
+      text += ", and " + name_of(*holder_) + " holds the records from offset " +
+              std::to_string(holder_->offset);
+    return {Errc::full, text +
                             "; let the readers commit, move the pins that hold back retention, "
-                            "truncate the prefix, "
-                            "or raise the limit"};
+                            "truncate the prefix, or raise the limit"};
   }
 
   // Each of these two is called by one thread at a time.
@@ -111,6 +124,13 @@ class Room {
   WatchedEvent& changed() noexcept { return changed_; }
 
  private:
+  static std::string name_of(const Hold& hold) {
+    if (hold.kind == HoldKind::checkpoint) return "the checkpoint";
+    if (hold.kind == HoldKind::replication) return "replication";
+    if (hold.owner.empty()) return "a Pin, subscription or snapshot";
+    return (hold.kind == HoldKind::pin ? "the pin '" : "the reader or pin '") + hold.owner + "'";
+  }
+
   void set(std::atomic<bool>& flag, bool full) noexcept {
     if (flag.load(std::memory_order_relaxed) == full) return;
     flag.store(full);
@@ -126,6 +146,8 @@ class Room {
   std::atomic<std::uint64_t> refused_bytes_{0};
   std::atomic<std::uint64_t> disk_wanted_{0};
   WatchedEvent changed_;
+  mutable std::mutex holder_mutex_;
+  std::optional<Hold> holder_{};
 };
 
 }  // namespace varve::inline v0::detail

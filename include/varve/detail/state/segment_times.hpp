@@ -10,7 +10,7 @@
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
-#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/segment_cache.hpp"
 #include "varve/detail/store/format.hpp"
 
 namespace varve::inline v0::detail {
@@ -20,12 +20,12 @@ namespace varve::inline v0::detail {
 std::optional<std::int64_t> first_append_ms(const SegmentFile& file, Position end);
 
 // When the first record of a sealed segment was appended; nullopt if it cannot be said.
-std::optional<std::int64_t> first_append_ms(SegmentSet& segments, const SegmentMeta& sealed);
+std::optional<std::int64_t> first_append_ms(SegmentCache& segments, const SegmentMeta& sealed);
 
 // When the last record of sealed[i] was appended, or one after it: `active` is the segment after
 // them all, null if there is none, and `log_ms` when the log got its last record. Nullopt if it
 // cannot be said.
-std::optional<std::int64_t> last_append_ms(SegmentSet& segments,
+std::optional<std::int64_t> last_append_ms(SegmentCache& segments,
                                            std::span<const SegmentMeta> sealed,
                                            const ActiveView* active, std::size_t i,
                                            std::int64_t log_ms = no_time);
@@ -52,7 +52,7 @@ inline std::optional<std::int64_t> first_append_ms(const SegmentFile& file, Posi
   return std::nullopt;
 }
 
-inline std::optional<std::int64_t> first_append_ms(SegmentSet& segments,
+inline std::optional<std::int64_t> first_append_ms(SegmentCache& segments,
                                                    const SegmentMeta& sealed) {
   const auto opened = segments.open(sealed);
   if (!opened) return std::nullopt;
@@ -60,7 +60,7 @@ inline std::optional<std::int64_t> first_append_ms(SegmentSet& segments,
                        ControlKind::segment_begin);
 }
 
-inline std::optional<std::int64_t> last_append_ms(SegmentSet& segments,
+inline std::optional<std::int64_t> last_append_ms(SegmentCache& segments,
                                                   std::span<const SegmentMeta> sealed,
                                                   const ActiveView* active, std::size_t i,
                                                   std::int64_t log_ms) {

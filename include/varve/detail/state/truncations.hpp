@@ -6,9 +6,9 @@
 #include <atomic>
 #include <cstdint>
 #include <limits>
-#include <mutex>
 #include <vector>
 
+#include "varve/detail/base/mutex.hpp"
 #include "varve/detail/base/process.hpp"
 
 namespace varve::inline v0::detail {
@@ -16,29 +16,41 @@ namespace varve::inline v0::detail {
 // Thread-safe. Has its own cache line because readers load the count for every record.
 class alignas(64) Truncations {
  public:
+  // The offsets that a truncation has removed. Only a read-only log needs `old_end`.
+  struct Range {
+    std::uint64_t end = 0;
+    std::uint64_t old_end = 0;
+  };
+
+  // `mutex` is the one under which the log's versions are published.
+  explicit Truncations(Mutex& mutex) noexcept : mutex_(mutex) {}
+
   const std::atomic<std::uint64_t>& count() const noexcept { return count_; }
 
   // The count to start from. Waits for a running truncation, whose caller may still show the old end.
   std::uint64_t completed() const noexcept {
     if (count_.load() == 0) return 0;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return all_.size();
   }
 
-  // Records a truncation from `old_end` to `end`. The caller lowers the watermarks and publishes the
-  // segment list before it releases the returned lock.
-  std::unique_lock<std::mutex> add(std::uint64_t end, std::uint64_t old_end = 0) {
-    std::unique_lock lock(mutex_);
-    all_.push_back({end, old_end, current_readers_});
+  // Allocates what the next add() needs.
+  void reserve() {
+    const MutexLock lock(mutex_);
+    if (all_.size() == all_.capacity()) all_.reserve(2 * all_.size() + 1);
+  }
+
+  // The caller lowers the watermarks and publishes the version before it releases the mutex.
+  void add(const Range& removed, const MutexLock& /*publishing*/) noexcept {
+    all_.push_back({removed.end, removed.old_end, current_readers_});
     current_readers_ = 0;
     count_.store(all_.size());
-    return lock;
   }
 
   // Returns the lowest end of the truncations after the first `seen`, or the greatest number if
   // there are none. Sets `seen` to the current count.
   std::uint64_t lowest_since(std::uint64_t& seen) const noexcept {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::uint64_t lowest = std::numeric_limits<std::uint64_t>::max();
     for (; seen < all_.size(); ++seen) lowest = std::min(lowest, all_[seen].end);
     return lowest;
@@ -64,7 +76,7 @@ class alignas(64) Truncations {
 
    private:
     void count(std::int64_t change) noexcept {
-      const std::lock_guard lock(of_.mutex_);
+      const MutexLock lock(of_.mutex_);
       (seen_ < of_.all_.size() ? of_.all_[seen_].readers : of_.current_readers_) += change;
     }
 
@@ -75,7 +87,7 @@ class alignas(64) Truncations {
 
   // Lowers an offset that a counted reader may have reached in records that were removed since.
   std::uint64_t surviving(std::uint64_t offset) const noexcept {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::int64_t earlier_readers = 0;
     for (const One& one : all_) {
       earlier_readers += one.readers;
@@ -92,7 +104,7 @@ class alignas(64) Truncations {
   };
 
   std::atomic<std::uint64_t> count_{0};
-  mutable std::mutex mutex_;
+  Mutex& mutex_;
   std::vector<One> all_;
   std::int64_t current_readers_ = 0;
 };

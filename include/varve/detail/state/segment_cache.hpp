@@ -1,4 +1,4 @@
-// SegmentSet: the log's segments as readers see them, and the files of those that are being read.
+// SegmentCache: the mapped files of the sealed segments that were read last.
 #pragma once
 
 #include <algorithm>
@@ -21,65 +21,29 @@
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment.hpp"
-#include "varve/detail/state/room.hpp"
+#include "varve/detail/state/current_version.hpp"
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/storage.hpp"
 
 namespace varve::inline v0::detail {
 
-class SegmentWriter;
-
-// The segment at the log's end, which is still growing.
-struct ActiveView {
-  std::shared_ptr<const SegmentFile> file{};
-  std::shared_ptr<const GrowingIndex> index{};
-  std::uint64_t id = 0;
-  std::uint64_t base_offset = 0;
-  std::shared_ptr<const SegmentWriter> writer{};  // null: another process has it
-};
-
-// An immutable list: sealed segments in order, then the active one, if there is one.
-struct SegmentList {
-  SegmentTable sealed{};
-  std::shared_ptr<const ActiveView> active{};
-
-  // The sealed segment that holds the offset.
-  std::optional<SegmentMeta> find(std::uint64_t offset) const noexcept;
-};
-
-class SegmentSet {
+class SegmentCache {
  public:
-  SegmentSet(std::shared_ptr<StorageBackend> storage, LogId log, std::uint32_t index_interval,
-             Access access = Access::read_write)
-      : storage_(std::move(storage)),
+  SegmentCache(const CurrentVersion& current, std::shared_ptr<StorageBackend> storage, LogId log,
+               std::uint32_t index_interval, Access access = Access::read_write)
+      : current_(current),
+        storage_(std::move(storage)),
         log_(log),
         index_interval_(index_interval),
         watched_(access == Access::read_write) {}
-  SegmentSet(const SegmentSet&) = delete;
-  SegmentSet& operator=(const SegmentSet&) = delete;
-  ~SegmentSet() {
+  SegmentCache(const SegmentCache&) = delete;
+  SegmentCache& operator=(const SegmentCache&) = delete;
+  ~SegmentCache() {
     open_.clear();
     removed_.clear();
     count_open();
   }
-
-  // Has every publish() update `room`. Must be called before the first.
-  void report_to(Room& room) noexcept { room_ = &room; }
-
-  // Goes up with every publish(); cheap to poll.
-  std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
-  std::shared_ptr<const SegmentList> list() const;
-  void publish(std::shared_ptr<const SegmentList> list) noexcept;
-
-  // A change of the list in the making: nobody else changes it meanwhile, and publishing cannot
-  // fail.
-  struct Draft {
-    std::unique_lock<std::mutex> lock{};
-    std::shared_ptr<SegmentList> list{};  // a copy with room for one more
-  };
-  Draft draft();
-  void publish(Draft draft) noexcept { publish(std::move(draft.list)); }
 
   // Opens a sealed segment, or finds it among those that were opened last.
   Result<Segment> open(const SegmentMeta& meta);
@@ -129,14 +93,10 @@ class SegmentSet {
     Segment segment;
   };
 
+  const CurrentVersion& current_;
   std::shared_ptr<StorageBackend> storage_;
   LogId log_;
   std::uint32_t index_interval_;
-  Room* room_ = nullptr;  // null: the log has no size limit
-  std::atomic<std::uint64_t> version_{0};
-  std::mutex update_mutex_;
-  mutable std::mutex list_mutex_;  // held for a pointer's copy
-  std::shared_ptr<const SegmentList> list_ = std::make_shared<SegmentList>();
   std::mutex open_mutex_;
   std::unordered_map<std::uint64_t, OpenedSegment> open_;  // by id
   std::size_t open_counted_ = 0;
@@ -149,37 +109,7 @@ class SegmentSet {
 
 VARVE_EXPORT extern constinit std::atomic<std::size_t> open_in_process;
 
-inline std::optional<SegmentMeta> SegmentList::find(std::uint64_t offset) const noexcept {
-  const std::size_t begun = sealed.count_before(
-      [&](const SegmentMeta& segment) { return segment.base_offset <= offset; });
-  if (begun == 0) return std::nullopt;
-  const SegmentMeta segment = sealed[begun - 1];
-  if (offset >= segment.end_offset) return std::nullopt;
-  return segment;
-}
-
-inline std::shared_ptr<const SegmentList> SegmentSet::list() const {
-  const std::lock_guard lock(list_mutex_);
-  return list_;
-}
-
-inline SegmentSet::Draft SegmentSet::draft() {
-  std::unique_lock lock(update_mutex_);
-  auto copy = std::make_shared<SegmentList>(*list());
-  copy->sealed.make_room();
-  return {std::move(lock), std::move(copy)};
-}
-
-inline void SegmentSet::publish(std::shared_ptr<const SegmentList> list) noexcept {
-  {
-    const std::lock_guard lock(list_mutex_);
-    list_.swap(list);
-    if (room_ != nullptr) room_->set_sealed(list_->sealed);
-  }
-  version_.fetch_add(1, std::memory_order_release);
-}
-
-inline Result<Segment> SegmentSet::open(const SegmentMeta& meta) {
+inline Result<Segment> SegmentCache::open(const SegmentMeta& meta) {
   {
     const std::lock_guard lock(open_mutex_);
     const auto kept = open_.find(meta.id);
@@ -205,7 +135,7 @@ inline Result<Segment> SegmentSet::open(const SegmentMeta& meta) {
   const std::lock_guard lock(open_mutex_);
   // A reader may go by an older list. If the segment is not listed any more, forget() was already
   // called for it, so it must not be kept.
-  const auto now = list()->find(meta.base_offset);
+  const auto now = current_.list()->find(meta.base_offset);
   if (!now || now->id != meta.id || now->end_position != meta.end_position) return segment;
   if (open_.size() >= keep_max()) forget_older_half();
   open_.insert_or_assign(meta.id, OpenedSegment{meta.base_offset, ++uses_, segment});
@@ -213,19 +143,19 @@ inline Result<Segment> SegmentSet::open(const SegmentMeta& meta) {
   return segment;
 }
 
-inline std::size_t SegmentSet::keep_max() {
+inline std::size_t SegmentCache::keep_max() {
   if (!watched_ && open_.size() >= open_unwatched && watch_) watched_ = watch_();
   if (!watched_) return open_unwatched;
   return open_in_process.load() < open_max ? open_max : open_few;
 }
 
-inline void SegmentSet::count_open() noexcept {
+inline void SegmentCache::count_open() noexcept {
   const std::size_t now = open_.size() + removed_.size();
   open_in_process.fetch_add(now - std::exchange(open_counted_, now));
 }
 
 // Half of them at once: then finding those that were used longest ago costs next to nothing each.
-inline void SegmentSet::forget_older_half() {
+inline void SegmentCache::forget_older_half() {
   std::vector<std::uint64_t> uses;
   uses.reserve(open_.size());
   for (const auto& [id, kept] : open_) uses.push_back(kept.used);
@@ -234,7 +164,7 @@ inline void SegmentSet::forget_older_half() {
   std::erase_if(open_, [&](const auto& one) { return one.second.used < *middle; });
 }
 
-inline void SegmentSet::forget(const std::vector<SegmentMeta>& segments) {
+inline void SegmentCache::forget(const std::vector<SegmentMeta>& segments) {
   const std::lock_guard lock(open_mutex_);
   for (const SegmentMeta& meta : segments) {
     auto one = open_.extract(meta.id);
@@ -243,14 +173,14 @@ inline void SegmentSet::forget(const std::vector<SegmentMeta>& segments) {
   count_open();
 }
 
-inline void SegmentSet::forget_below(std::uint64_t base_offset) {
+inline void SegmentCache::forget_below(std::uint64_t base_offset) {
   const std::lock_guard lock(open_mutex_);
   std::erase_if(open_, [&](const auto& one) { return one.second.base_offset < base_offset; });
   removed_.clear();
   count_open();
 }
 
-inline void SegmentSet::on_many(std::function<bool()> watch) {
+inline void SegmentCache::on_many(std::function<bool()> watch) {
   decltype(open_) before;
   decltype(removed_) removed;
   const std::lock_guard lock(open_mutex_);
@@ -261,7 +191,8 @@ inline void SegmentSet::on_many(std::function<bool()> watch) {
   count_open();
 }
 
-inline Deadline SegmentSet::close_removed(const std::function<bool(std::uint64_t id)>& is_listed) {
+inline Deadline SegmentCache::close_removed(
+    const std::function<bool(std::uint64_t id)>& is_listed) {
   std::vector<Segment> closing;  // without the lock
   const std::lock_guard lock(open_mutex_);
   std::erase_if(open_, [&](auto& one) {

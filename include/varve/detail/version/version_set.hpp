@@ -1,0 +1,278 @@
+// VersionSet: commits edits. It is the only writer of an open log's manifest.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/truncate_suffix.hpp"
+#include "varve/detail/segment/segment_writer.hpp"
+#include "varve/detail/state/log_core.hpp"
+#include "varve/detail/version/version_edit.hpp"
+
+namespace varve::inline v0::detail {
+
+// What a commit has changed. Its caller reports that once it holds no lock.
+struct Changes {
+  std::vector<SegmentMeta> sealed{};
+  std::vector<SegmentMeta> removed{};
+  std::uint64_t old_start = 0;
+  std::uint64_t start = 0;
+  std::uint64_t old_end = 0;
+  std::shared_ptr<SegmentWriter> reopened{};
+};
+
+// Whether a commit was refused because the log is no longer as its edit assumed.
+inline bool is_conflict(const Error& error) noexcept {
+  return error.code() == std::errc::resource_unavailable_try_again;
+}
+
+inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept {
+  return {writer->shared_file(), writer->index(), writer->id(), writer->base_offset(), writer};
+}
+
+// Thread-safe.
+class VersionSet {
+ public:
+  // A log that has grown to this size keeps a spare for its manifest. A smaller one has little to free.
+  static constexpr std::uint64_t spare_from_bytes = 256u << 10;
+
+  // `log` has its recovered version, and outlives this.
+  explicit VersionSet(LogCore& log)
+      : core(log), locks(log.locks), generation_(log.current.facts()->generation) {}
+
+  CurrentVersion::Pointer current() const { return core.current.get(); }
+
+  // Stores the manifest of the edited version, and publishes that. The edit assumes that the
+  // segments which it drops are still there, and that the records below its start are durable.
+  //
+  // Nothing has changed after a conflict, a transient error, Errc::closed or an exception. Any
+  // other error has failed the log, because it is unknown which manifest the disk has.
+  Result<Changes> commit(const VersionEdit& edit) VARVE_REQUIRES(locks.change) {
+    return store_and_publish(edit, /*may_reclaim=*/true);
+  }
+  Result<void> commit(const FactsEdit& edit) {
+    VARVE_TRY(store_and_publish(VersionEdit{edit}, /*may_reclaim=*/false));
+    return {};
+  }
+
+  // Whether the assumptions of the edit hold.
+  bool applies(const VersionEdit& edit) const {
+    if (edit.moves_end) return true;  // nothing else has run since it was made
+    const auto version = current();
+    if (edit.truncations && *edit.truncations != core.truncations.count().load()) return false;
+    if (edit.start > std::max(version->facts->start_offset, core.marks.durable.load()))
+      return false;
+    return edit.clean ||
+           std::all_of(edit.replaced.begin(), edit.replaced.end(), [&](const SegmentMeta& one) {
+             return version->segments->find(one.base_offset) == one;
+           });
+  }
+
+  // Runs steps that a committed edit makes necessary. An error or exception fails the log, and
+  // recovery then completes them.
+  template <class Steps>
+  Result<void> complete(const Steps& steps) {
+    Result<void> done = Error(std::make_error_code(std::errc::not_enough_memory));
+    (void)guarded([&] { done = steps(); });
+    if (done) return done;
+    core.fail(done.error());
+    return core.failure.answer();
+  }
+
+  // Makes the names of files durable. Any error fails the log, because other names may be lost too.
+  Result<void> sync_names() {
+    auto synced = keep_failure([&] { return core.storage->sync_names(); });
+    if (!synced) core.fail(synced.error());
+    return synced;
+  }
+
+  // Deletes the files of dropped segments. One that cannot be deleted stays in the manifest for a
+  // later attempt. Only a failed sync is an error, and fails the log.
+  Result<void> remove_files(const std::vector<DroppedSegment>& dropped) {
+    const auto removed = remove_dropped(*core.storage, current()->manifest(), dropped);
+    if (!removed) {
+      core.fail(removed.error());
+      return removed.error();
+    }
+    forget_dropped(*removed);
+    const MutexLock lock(locks.manifest);
+    renew_spare();  // another program may have taken the space of the last one
+    return {};
+  }
+
+  // Leaves segments whose files are gone out of the next manifest.
+  void forget_dropped(const std::vector<DroppedSegment>& gone) {
+    const MutexLock lock(locks.manifest);
+    auto facts = std::make_shared<ManifestFacts>(*core.current.facts());
+    facts->forget_dropped(gone);
+    for (bool published = false; !published;) {
+      const auto base = current();
+      auto next = std::make_shared<LogVersion>(*base);
+      next->facts = facts;
+      published = core.current.publish(base.get(), std::move(next));
+    }
+    if (on_stored_) on_stored_(*facts);
+  }
+
+  // Goes up with each commit after which more files may be deleted.
+  std::uint64_t drop_count() const noexcept { return drop_count_.load(); }
+
+  // From now on keeps a spare, so that a commit needs no free space.
+  void reserve_space() noexcept {
+    const MutexLock lock(locks.manifest);
+    keeps_spare_ = true;
+    renew_spare();
+  }
+
+  // Refuses all later commits, because the files may then belong to another writer.
+  void retire() noexcept VARVE_REQUIRES(locks.change) { retired_.store(true); }
+  bool is_retired() const noexcept { return retired_.load(); }
+
+  // Calls `stored` now, after each manifest, and after forget_dropped(). Calls `free_space` when a
+  // manifest does not fit. Both run under the manifest lock; the first must not throw.
+  void on_stored(std::function<void(const ManifestFacts&)> stored) {
+    const MutexLock lock(locks.manifest);
+    on_stored_ = std::move(stored);
+    on_stored_(*core.current.facts());
+  }
+  void on_no_space(std::function<void()> free_space) {
+    const MutexLock lock(locks.manifest);
+    on_no_space_ = std::move(free_space);
+  }
+
+  LogCore& core;
+  StructureLocks& locks;
+
+ private:
+  Result<Changes> store_and_publish(const VersionEdit& edit, bool may_reclaim) {
+    const MutexLock lock(locks.manifest);
+    if (is_retired()) return Errc::closed;
+    if (core.failure.happened()) return core.failure.answer();
+    CurrentVersion::Pointer base = current();
+    if (!applies(edit))
+      return Error(std::make_error_code(std::errc::resource_unavailable_try_again));
+
+    // Everything is allocated before the commit point.
+    auto next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+    Manifest manifest = next->manifest();
+    manifest.truncating = edit.cuts_files;
+    const auto facts = std::make_shared<ManifestFacts>();
+    Changes changes{
+        {}, edit.removed, base->facts->start_offset, manifest.start_offset, core.marks.end.load()};
+    for (const RolledSegment& one : edit.sealed) changes.sealed.push_back(one.meta);
+    const NewBounds bounds = bounds_of(edit, changes.old_end);
+    if (bounds.truncation) core.truncations.reserve();
+
+    VARVE_TRY(store(manifest, may_reclaim, edit.frees_space));
+    if (edit.cuts_files) VARVE_TRY(complete_cut(edit, manifest, *next, changes));
+    *facts = std::move(manifest);
+    VARVE_TRY(complete([&] {
+      next->facts = facts;
+      while (!core.current.publish(base.get(), next, bounds)) {  // a segment has rolled
+        base = current();
+        next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+        next->facts = facts;
+      }
+      release_dropped(edit);
+      return Result<void>();
+    }));
+    return changes;
+  }
+
+  // A replica's readers see only committed records, which are never truncated.
+  static NewBounds bounds_of(const VersionEdit& edit, std::uint64_t old_end) noexcept {
+    if (!edit.moves_end) return {};
+    const std::uint64_t end = edit.end->next_offset;
+    if (edit.cuts_files || end == old_end) return {end, end};
+    return {end, end, Truncations::Range{end}};
+  }
+
+  // The one place that handles a full disk and a failed write.
+  Result<void> store(Manifest& manifest, bool may_reclaim, bool frees_space)
+      VARVE_REQUIRES(locks.manifest) {
+    const auto write = [&] {
+      locks.manifest.assume_held();
+      manifest.generation = ++generation_;  // a failed write may have reached the disk too
+      return store_manifest(*core.storage, manifest);
+    };
+    const auto attempt = [&] {
+      locks.manifest.assume_held();
+      auto written = write();
+      if (written || written.error() != Errc::no_space || !may_reclaim) return written;
+      if (on_no_space_) on_no_space_();
+      core.segments.forget(current()->recorded());  // a deleted file takes space while it is mapped
+      return write();
+    };
+    auto stored = frees_space ? store_in_any_room(*core.storage, manifest, attempt) : attempt();
+    if (!stored) {
+      if (!is_transient(stored.error())) core.fail(stored.error());
+      return stored;
+    }
+    if (on_stored_) on_stored_(manifest);
+    renew_spare(manifest, manifest.segments.size());
+    return {};
+  }
+
+  // Cuts the files as `manifest` says, and stores it again without that request.
+  Result<void> complete_cut(const VersionEdit& edit, Manifest& manifest, LogVersion& next,
+                            Changes& changes) VARVE_REQUIRES(locks.manifest) {
+    return complete([&]() -> Result<void> {
+      locks.manifest.assume_held();
+      VARVE_TRY(truncate_files(*core.storage, manifest));
+      VARVE_TRY(store(manifest, /*may_reclaim=*/true, /*frees_space=*/true));
+      if (!edit.reopened) return {};
+      VARVE_TRY_ASSIGN(changes.reopened, reopen(*edit.reopened));
+      next.segments = std::make_shared<SegmentList>(SegmentList{
+          next.segments->sealed, std::make_shared<ActiveView>(view_of(changes.reopened))});
+      return {};
+    });
+  }
+
+  Result<std::shared_ptr<SegmentWriter>> reopen(const ReopenedSegment& last) const {
+    if (last.writer) return last.writer->rewind(last.meta, last.end, last.index);
+    VARVE_TRY_ASSIGN(auto file, SegmentFile::open(*core.storage, last.meta.name(), OpenMode::write,
+                                                  core.log, last.meta.id));
+    return SegmentWriter::resume(std::move(file), last.meta, last.end, last.index,
+                                 core.options.reserve_bytes);
+  }
+
+  void release_dropped(const VersionEdit& edit) {
+    if (edit.moves_end) core.cleaned.store(std::min(core.cleaned.load(), edit.end->next_offset));
+    core.counters.removed.fetch_add(edit.removed.size(), std::memory_order_relaxed);
+    if (edit.start || edit.moves_end) drop_count_.fetch_add(1);
+    if (edit.start && !edit.moves_end) core.segments.forget_below(*edit.start);
+    core.segments.forget(edit.removed);
+    core.segments.forget(edit.replaced);
+    if (edit.reopened) core.segments.forget({edit.reopened->meta});
+  }
+
+  void renew_spare() noexcept VARVE_REQUIRES(locks.manifest) {
+    const auto version = current();
+    renew_spare(*version->facts, version->segments->sealed.size() - version->rolled.size() +
+                                     (version->tail ? 1 : 0));
+  }
+  void renew_spare(const ManifestFacts& facts, std::size_t segments) noexcept
+      VARVE_REQUIRES(locks.manifest) {
+    if (keeps_spare_ || facts.next_position >= spare_from_bytes)
+      keep_manifest_spare(*core.storage, facts, segments);
+  }
+
+  std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
+  bool keeps_spare_ VARVE_GUARDED_BY(locks.manifest) = false;
+  std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
+  std::function<void()> on_no_space_ VARVE_GUARDED_BY(locks.manifest);
+  std::atomic<std::uint64_t> drop_count_{1};  // the recovered manifest may have dropped segments
+  std::atomic<bool> retired_{false};
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,175 @@
+// LogEditor: the changes that move the end of a log without replicas. They leave it without an
+// active segment, as recovery does.
+#include "maintenance/log_editor.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "maintenance/segment_prefix.hpp"
+#include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
+#include "varve/detail/version/edits.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+using EndChange = Result<std::optional<Changes>>;
+
+Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
+  const std::uint64_t start = core.marks.start.load();
+  const std::uint64_t end = core.marks.end.load();
+  const std::string cannot = "cannot truncate at offset " + std::to_string(new_end);
+  if (new_end < start || new_end > end)
+    return range_error(
+        cannot + "; choose one from " + std::to_string(start) + " to " + std::to_string(end),
+        {{start}, {end}});
+  VARVE_TRY(check_end_keeps_checkpoint(core, {new_end}));
+  const std::uint64_t cleaned = core.cleaned.load();
+  if (new_end < cleaned && new_end > start)
+    return Error(Errc::invalid_argument,
+                 cannot + ": compaction may have deleted older values of the keys below offset " +
+                     std::to_string(cleaned) + "; truncate at or above that offset");
+  return {};
+}
+
+// Readers and hard-linked snapshots share the files, so the segment that contains `new_end` is not
+// modified but copied. Returns nullopt if there is no such segment, or no record stays.
+Result<std::optional<Rewritten>> copy_shortened(VersionSet& versions, const PausedEnd& paused,
+                                                std::uint64_t new_end) {
+  LogCore& core = versions.core;
+  const std::vector<SegmentMeta> all = paused.all_segments(*versions.current());
+  const auto segment = std::ranges::find_if(all, [&](const SegmentMeta& one) {
+    return one.base_offset < new_end && new_end < one.end_offset;
+  });
+  if (segment == all.end() || new_end == core.marks.start.load()) return std::optional<Rewritten>();
+  VARVE_TRY(free_scratch_name(versions, *segment));
+  auto copy = copy_segment_prefix(core, *segment, new_end, paused.end.append_time_ms);
+  if (!copy) {
+    (void)core.storage->remove(compact_name({segment->base_offset}));
+    return copy.error();
+  }
+  VARVE_TRY(versions.sync_names());
+  return std::optional(*std::move(copy));
+}
+
+// New segments reuse the file names from the end on, so these files must go before any append.
+Result<void> remove_truncated(VersionSet& versions) {
+  Manifest manifest = versions.current()->manifest();
+  std::vector<DroppedSegment> truncated = manifest.dropped;
+  std::erase_if(truncated, [&](const auto& one) { return one.base_offset < manifest.next_offset; });
+  VARVE_TRY(remove_in_the_way(*versions.core.storage, manifest, manifest.next_offset));
+  versions.forget_dropped(truncated);
+  return {};
+}
+
+}  // namespace
+
+// Calls change(pause, change lock) while nothing else uses the log's end or its files. That returns
+// nullopt if there was nothing to change.
+template <class Change>
+EndChange LogEditor::change_end(const Change& change) {
+  std::optional<Changes> changes;
+  {
+    const MutexLock no_compaction(versions.locks.compaction, core.compactions_waiting);
+    const MutexLock no_snapshot(versions.locks.backup);
+    const MutexLock lock(versions.locks.change);
+    const MutexLock no_removal(versions.locks.removal);
+    VARVE_TRY_ASSIGN(Appender::Pause pause, appender.pause());
+    auto changed = change(pause, lock);
+    if (!changed.has_value() && core.failure.happened()) return core.failure.answer();
+    VARVE_TRY_ASSIGN(changes, std::move(changed));
+    if (!changes) return changes;
+    appender.discard_spare();
+  }
+  files.remove_all();
+  return changes;
+}
+
+Result<void> LogEditor::truncate_suffix(Offset new_end) {
+  const auto truncate = [&](Appender::Pause& pause, const MutexLock& lock) -> EndChange {
+    versions.locks.change.assume_held();
+    VARVE_TRY(check_new_end(core, new_end.value));
+    if (new_end.value == pause.end().end.next_offset) return std::optional<Changes>();
+    VARVE_TRY_ASSIGN(const auto copy, copy_shortened(versions, pause.end(), new_end.value));
+    const auto version = versions.current();
+    const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
+    const VersionEdit edit = truncate_edit(*version, pause.end(), new_end.value,
+                                           copy ? std::optional(copy->meta) : std::nullopt);
+    auto changes = versions.commit(edit);
+    if (!changes) {
+      if (copy && !core.failure.happened())
+        (void)core.storage->remove(compact_name({copy->meta.base_offset}));
+      return changes.error();
+    }
+    pause.resume_after(edit, *changes);
+    core.pins.lower_to(new_end.value);
+    VARVE_TRY(versions.complete([&]() -> Result<void> {
+      VARVE_TRY(remove_truncated(versions));
+      if (copy) VARVE_TRY(put_in_place(versions, *copy));
+      sealer.finish(unrecorded, *changes);
+      return pins.lower_to(new_end, lock);
+    }));
+    return std::optional(*std::move(changes));
+  };
+  VARVE_TRY_ASSIGN(const auto changes, change_end(truncate));
+  if (!changes) return {};
+  core.events.write(events::suffix_truncated, changes->old_end, new_end,
+                    std::uint64_t{changes->removed.size()});
+  sealer.report(*changes);
+  return {};
+}
+
+// Removes all records and continues at `new_start`. Returns false, and changes nothing, if the log
+// reaches that offset.
+Result<bool> LogEditor::restart_at(Offset new_start,
+                                   const std::optional<CheckpointMeta>& checkpoint,
+                                   const PrefixTrimmer::Check& check) {
+  if (core.replicated || new_start.value <= core.marks.end.load()) return false;
+  const auto holds = with_pin_holds({}, core, pins, core.clock.read());
+  const std::uint64_t pinned = holds ? limit(Deletion::checkpoint, *holds).offset : 0;
+  const auto restart = [&](Appender::Pause& pause, const MutexLock& /*lock*/) -> EndChange {
+    versions.locks.change.assume_held();
+    VARVE_TRY(check());
+    if (new_start.value <= pause.end().end.next_offset) return std::optional<Changes>();
+    if (checkpoint) VARVE_TRY(check_checkpoint_keeps(core, new_start, {checkpoint->trim_offset}));
+    const auto version = versions.current();
+    const VersionEdit edit = restart_edit(*version, pause.end(), new_start.value, checkpoint);
+    VARVE_TRY_ASSIGN(Changes changes, versions.commit(edit));
+    pause.resume_after(edit, changes);
+    remove_replaced_checkpoint(core, version->facts->checkpoint);
+    return std::optional(std::move(changes));
+  };
+  VARVE_TRY_ASSIGN(const auto changes, change_end(restart));
+  if (!changes) return false;
+  if (checkpoint)
+    core.events.write(events::checkpoint_beyond_end, new_start, changes->old_start,
+                      changes->old_end,
+                      changes->old_end - std::clamp(pinned, changes->old_start, changes->old_end));
+  core.events.write(events::records_forgotten, checkpoint ? "checkpoint" : "skip_to",
+                    changes->old_start, new_start, std::uint64_t{changes->removed.size()});
+  sealer.report(*changes);
+  return true;
+}
+
+Result<void> LogEditor::skip_to(Offset new_start) {
+  const auto check = [&] { return check_start_keeps_checkpoint(core, new_start); };
+  VARVE_TRY_ASSIGN(const bool restarted, restart_at(new_start, std::nullopt, check));
+  return restarted ? Result<void>() : trimmer.truncate_prefix(new_start);
+}
+
+Result<void> LogEditor::store_checkpoint(const CheckpointMeta& checkpoint,
+                                         const PrefixTrimmer::Check& check) {
+  {
+    // The manifest must not list a name that a power loss could remove.
+    const MutexLock lock(versions.locks.change);
+    if (versions.is_retired()) return Errc::closed;
+    VARVE_TRY(versions.sync_names());
+  }
+  VARVE_TRY_ASSIGN(const bool restarted, restart_at({checkpoint.offset}, checkpoint, check));
+  return restarted ? Result<void>() : trimmer.replace_checkpoint(checkpoint, check);
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,50 @@
+// LogEditor: the parts that change the segments of a writer's log, and the changes that need
+// several of them.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "append/appender.hpp"
+#include "maintenance/cleaner.hpp"
+#include "maintenance/named_pins.hpp"
+#include "maintenance/prefix_trimmer.hpp"
+#include "maintenance/sealer.hpp"
+#include "maintenance/segment_ages.hpp"
+#include "varve/detail/version/file_remover.hpp"
+#include "varve/detail/version/version_set.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe. The caller holds no lock. Functions without a comment are those of Log.
+struct LogEditor {
+  // Both outlive it.
+  LogEditor(VersionSet& log_versions, Appender& log_appender)
+      : versions(log_versions), appender(log_appender) {}
+
+  Result<void> truncate_suffix(Offset new_end);
+  Result<void> skip_to(Offset new_start);
+
+  // Makes a complete checkpoint file the log's, and trims the log as far as that is allowed now.
+  // `check` is called last, under the change lock.
+  Result<void> store_checkpoint(const CheckpointMeta& checkpoint,
+                                const PrefixTrimmer::Check& check);
+
+  VersionSet& versions;
+  Appender& appender;
+  LogCore& core = versions.core;
+  SegmentAges ages{core.segments};
+  FileRemover files{versions};
+  NamedPins pins{versions, appender.flusher()};
+  Sealer sealer{versions, appender};
+  PrefixTrimmer trimmer{versions, appender, sealer, files, pins, ages};
+  Cleaner cleaner{versions, appender, ages};
+
+ private:
+  Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
+                          const PrefixTrimmer::Check& check);
+  template <class Change>
+  Result<std::optional<Changes>> change_end(const Change& change);
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,221 @@
+#include "maintenance/maintenance.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
+#include "varve/detail/policy/retention.hpp"
+#include "varve/detail/state/segment_times.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+Result<void> Maintenance::prepare() {
+  return report("preallocation", prepare_files(), prepare_failed_);
+}
+
+Result<void> Maintenance::prepare_files() {
+  const std::lock_guard lock(preparing_);
+  if (core_.closed.load()) return {};  // the files may belong to another process by now
+  if (core_.failure.happened()) return core_.failure.answer();
+  reserve_manifest_space();
+  auto ready = appender_.make_ready();
+  auto spare = appender_.prepare_spare();
+  return ready ? std::move(spare) : std::move(ready);
+}
+
+// The manifest itself learns of the log's size only when a segment is sealed. A spare that was used
+// up on a full disk must also be back before appends take the space that has become free.
+void Maintenance::reserve_manifest_space() {
+  if (!space_reserved_ && core_.options.log_bytes_max == 0 && !log_.pins.has_readers() &&
+      appender_.end().next_position < VersionSet::spare_from_bytes)
+    return;
+  const auto spare = core_.storage->stat(manifest_spare_name);
+  if (space_reserved_ && spare && spare->size != 0) return;
+  // No file is created in a directory that is being removed.
+  if (!core_.storage->stat(manifest_name)) return;
+  log_.versions.reserve_space();
+  space_reserved_ = true;
+}
+
+Result<void> Maintenance::run(Deadline& next) {
+  if (core_.failure.happened()) return core_.failure.answer();
+  warn_of_clock_skew();
+  VARVE_TRY(appender_.file_watch().check_sealed());
+  Result<void> done;
+  const auto note = [&](Result<void> step) {
+    if (!step) done = std::move(step);
+  };
+  note(roll_when_old(next));
+  note(log_.sealer.seal_rolled());
+  note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
+  note(log_.trimmer.apply_retention(next));
+  note(log_.trimmer.continue_deferred(next));
+  if (!done) be_called_in(next, std::chrono::seconds(1));
+  if (done && core_.room.is_log_full() &&
+      (log_.trimmer.is_held() || log_.trimmer.has_deferred() || core_.options.delete_consumed))
+    be_called_in(next, Room::poll_interval);
+  note(sync_when_due(next));
+  remove_when_due(next);
+  look_for_disk_space(next);
+  return report("housekeeping", std::move(done), run_failed_);
+}
+
+// Returns `result`. A lasting error is reported once, but Errc::no_space every time.
+Result<void> Maintenance::report(std::string_view task, Result<void> result,
+                                 std::atomic<bool>& failed) {
+  if (result) {
+    if (failed.exchange(false))
+      core_.tell([&](Observer& one) { one.on_maintenance_recovered(task); });
+    return result;
+  }
+  const Error& error = result.error();
+  if (error == Errc::no_space) {
+    core_.tell_trouble(error);
+  } else if (error != Errc::closed && !core_.failure.happened() && !failed.exchange(true)) {
+    core_.tell_trouble(error);
+    core_.tell([&](Observer& one) { one.on_maintenance_failed(task, error); });
+  }
+  return result;
+}
+
+// Retention can then remove the records of a log that gets few appends.
+Result<void> Maintenance::roll_when_old(Deadline& next) {
+  const auto age_max = core_.policies.roll_age();
+  if (age_max.count() == 0) return {};
+  const Filling filling = appender_.filling();
+  if (!filling.segment) return {};
+  auto first = filling.first_append_ms;
+  const SegmentFile& file = *filling.segment->shared_file();
+  if (!first) first = first_append_ms(file, filling.end);
+  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  if (!first || is_future(*first, now)) first = file.header.created_ms;
+  const auto age = age_at(now, *first);
+  // A segment that was also created in the future would not age for as long as the clock was wrong.
+  if (age >= age_max || is_future(*first, now)) return log_.sealer.roll(*filling.segment);
+  be_called_in(next, age_max - age);
+  const auto expired_in = expired_roll_in(core_.policies.retention(), filling.segment->newest_ms(),
+                                          now, age, !core_.current.list()->sealed.empty());
+  if (expired_in && expired_in->count() == 0) return log_.sealer.roll(*filling.segment);
+  if (expired_in) be_called_in(next, *expired_in);
+  return {};
+}
+
+Result<void> Maintenance::sync_when_due(Deadline& next) {
+  // A larger interval might not fit the clock.
+  const auto every =
+      std::min<std::chrono::milliseconds>(core_.options.sync.every, std::chrono::hours(24));
+  const Steady::time_point due = last_sync_.load() + every;
+  // While all is durable no timer is needed, because the next append wakes maintenance.
+  const bool unsynced = every.count() > 0 && appender_.has_unsynced();
+  if (!appender_.wants_sync() && !(unsynced && Steady::now() >= due)) {
+    if (unsynced) be_called_at(next, due);
+    return {};
+  }
+  auto synced = appender_.flusher().sync();
+  last_sync_ = Steady::now();
+  return synced;
+}
+
+// Deletes files for at most a quarter of the time, unless the log drops them faster than that.
+void Maintenance::remove_when_due(Deadline& next) {
+  const auto begin = Steady::now();
+  if (core_.options.background == Background::thread && begin < next_removal_.load()) {
+    if (log_.files.pending() != 0) be_called_at(next, next_removal_.load());
+    return;
+  }
+  const std::size_t left = log_.files.remove_some();
+  const auto end = Steady::now();
+  next_removal_ = left > removals_max ? end : end + 3 * (end - begin);
+  if (left != 0) be_called_at(next, next_removal_.load());
+}
+
+// For Log::watch_room and append_async, which do not try the append again themselves.
+void Maintenance::look_for_disk_space(Deadline& next) {
+  Room& room = core_.room;
+  if (!room.is_disk_full()) return;
+  // A later append has succeeded, so the refused one may have been given up.
+  const std::uint64_t end = core_.marks.end.load();
+  if (!room.await_disk(end)) return room.note_disk_free();
+  const std::uint64_t wanted = room.disk_wanted();
+  if (core_.replicated) {
+    // Only an append finds out about the other replicas' disks, so the wait ends after a pause.
+    constexpr std::uint64_t pausing = ~std::uint64_t{0};
+    if (wanted == pausing) return room.note_disk_free();
+    room.note_no_space(end, pausing);
+    return be_called_in(next, Room::poll_interval);
+  }
+  const auto has_space = [&] {
+    const auto reserved = appender_.reserve_append(wanted);
+    return reserved || reserved.error() != Errc::no_space;  // the append reports other errors
+  };
+  if (!room.is_log_full() && (has_space() || (make_room() && has_space())))
+    room.note_disk_free();
+  else
+    be_called_in(next, Room::poll_interval);
+}
+
+Result<void> Maintenance::compact_when_due(Deadline& next, Pace pace) {
+  VARVE_TRY(log_.cleaner.compact_when_due(next, pace));
+  if (!core_.room.is_log_full() || !core_.policies.compacts() || core_.closed.load()) return {};
+  // A full log still takes tombstones. They count once they are sealed, and wake nothing.
+  be_called_in(next, Room::poll_interval);
+  const Filling filling = appender_.filling();
+  if (!filling.segment || core_.cleaned.load() < filling.segment->base_offset()) return {};
+  VARVE_TRY(log_.sealer.roll_and_seal());
+  return log_.cleaner.compact_when_due(next, pace);
+}
+
+void Maintenance::trim_now() {
+  Deadline ignored;
+  (void)log_.sealer.seal_rolled();
+  (void)log_.trimmer.apply_retention(ignored);
+  (void)log_.trimmer.continue_deferred(ignored);
+  log_.files.remove_all();
+  if (core_.room.is_log_full() && core_.options.background == Background::manual &&
+      !core_.replicated && !log_.cleaner.runs_here())
+    (void)compact_when_due(ignored, Pace::free);
+}
+
+// Also deletes the active segment, which may be all that the log has on a small disk.
+bool Maintenance::delete_consumed_now() {
+  if (!core_.options.delete_consumed) return false;
+  const std::uint64_t start = core_.marks.start.load();
+  const SegmentMeta active = appender_.active_meta();
+  if (active.base_offset < active.end_offset && log_.trimmer.is_consumed(active.end_offset))
+    (void)log_.sealer.seal_all();
+  trim_now();
+  return core_.marks.start.load() != start;
+}
+
+bool Maintenance::make_room() {
+  const bool consumed = delete_consumed_now();
+  const bool removed = log_.files.remove_all() || consumed;
+  const SegmentMeta active = appender_.active_meta();
+  const bool all_trimmed =
+      active.base_offset < active.end_offset && active.end_offset <= core_.marks.start.load();
+  if (!all_trimmed || !log_.sealer.seal_all() || !log_.trimmer.drop_spent()) return removed;
+  log_.files.remove_all();
+  return true;
+}
+
+void Maintenance::warn_of_clock_skew() {
+  // The system clock is read even without a logger: a jump shows only against an earlier reading.
+  if (core_.options.environment && !core_.events.has_logger()) return;
+  const std::int64_t log_ms = appender_.end().append_time_ms;
+  const std::int64_t now = core_.clock.read().now_ms;
+  if (const auto jump = core_.clock.take_jump(); jump.count() != 0)
+    core_.events.write(events::clock_jumped, jump);
+  const bool skewed = is_future(log_ms, now);
+  if (!clock_skewed_.exchange(skewed) && skewed)
+    core_.events.write(events::clock_skew, age_at(log_ms, now));
+}
+
+void Maintenance::wait_for_others() {
+  log_.cleaner.wait();
+  const std::lock_guard lock(preparing_);
+}
+
+}  // namespace varve::inline v0::detail

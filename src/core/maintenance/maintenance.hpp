@@ -1,0 +1,73 @@
+// Maintenance: decides when a writer's background work is due. The background threads run it, or
+// the application does through Log::tick().
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <string_view>
+
+#include "maintenance/log_editor.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe. The caller holds no lock. `next` is lowered to when a function is due again.
+class Maintenance {
+ public:
+  explicit Maintenance(LogEditor& log) : log_(log), core_(log.core), appender_(log.appender) {}
+
+  // Prepares what appends will need next: pages, and the next segment's file.
+  Result<void> prepare();
+
+  // Whether a failure of prepare() was reported, and a retry may end it.
+  bool cannot_prepare() const noexcept {
+    return prepare_failed_.load() && !core_.failure.happened() && !core_.closed.load();
+  }
+
+  // Rolls, seals, trims, syncs and deletes files, as far as each is due.
+  Result<void> run(Deadline& next);
+
+  // Runs a compaction pass if one is due. With Pace::limited that may take very long.
+  Result<void> compact_when_due(Deadline& next, Pace pace);
+
+  // For a full log: applies retention and deferred trims on the calling thread, so that no append
+  // is refused only because the background is behind. Errors are left for run() to report. With
+  // Background::manual it also compacts a log that is still full.
+  void trim_now();
+
+  // For a full disk: deletes at once what was truncated or consumed. Returns whether there was any.
+  bool make_room();
+
+  // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
+  void warn_of_clock_skew();
+
+  // For a closed log: waits until no thread of the application compacts it or prepares its files.
+  void wait_for_others();
+
+ private:
+  using Steady = std::chrono::steady_clock;
+
+  Result<void> prepare_files();
+  void reserve_manifest_space();
+  Result<void> roll_when_old(Deadline& next);
+  Result<void> sync_when_due(Deadline& next);
+  void remove_when_due(Deadline& next);
+  void look_for_disk_space(Deadline& next);
+  bool delete_consumed_now();
+  Result<void> report(std::string_view task, Result<void> result, std::atomic<bool>& failed);
+
+  LogEditor& log_;
+  LogCore& core_;
+  Appender& appender_;
+  std::mutex preparing_;
+  bool space_reserved_ = false;  // under preparing_
+  // Each is set from the first report of a failure until the task succeeds again.
+  std::atomic<bool> prepare_failed_{false};
+  std::atomic<bool> run_failed_{false};
+  std::atomic<bool> clock_skewed_{false};
+  std::atomic<Steady::time_point> last_sync_{Steady::now()};
+  std::atomic<Steady::time_point> next_removal_{};
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,218 @@
+#include "maintenance/sealer.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/version/edits.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+bool has_writer(const std::vector<RolledSegment>& rolled, const RolledSegment& wanted) {
+  return std::ranges::count(rolled, wanted.writer, &RolledSegment::writer) != 0;
+}
+
+}  // namespace
+
+Result<void> Sealer::seal_rolled(bool frees_space) {
+  std::optional<Synced> synced;
+  const Result<Changes> changes = sync_and_commit(frees_space, synced);
+  appender_.flusher().tell(synced);
+  if (!changes) return changes.error();
+  report(*changes);
+  return {};
+}
+
+// The disk is waited for outside the change lock, so another thread may seal some segments first.
+Result<Changes> Sealer::sync_and_commit(bool frees_space, std::optional<Synced>& synced) {
+  const auto leave = [](Sealer* self) {
+    --self->sealing_;
+    self->sealed_.notify_all();
+  };
+  ++sealing_;
+  const std::unique_ptr<Sealer, decltype(leave)> running(this, leave);
+  VARVE_TRY_ASSIGN(const std::vector<RolledSegment> written, write_out_rolled());
+  if (written.empty()) return Changes{};
+  // A sealed segment must be durable, and so must the name of its successor.
+  VARVE_TRY_ASSIGN(synced, appender_.flusher().sync_rolled());
+
+  const MutexLock lock(versions_.locks.change);
+  const auto version = versions_.current();
+  const auto count = static_cast<std::size_t>(std::ranges::count_if(
+      version->rolled, [&](const RolledSegment& one) { return has_writer(written, one); }));
+  if (count == 0) return Changes{};
+  VersionEdit edit = seal_rolled_edit(*version, count, appender_.unrecorded_after(count),
+                                      appender_.end().append_time_ms);
+  edit.epoch = appender_.epoch().value;
+  edit.frees_space = frees_space;
+  VARVE_TRY_ASSIGN(Changes changes, versions_.commit(edit));
+  sealed_.notify_all();
+  // Indexes are optional, and must not take the space that the manifest needs.
+  for (const RolledSegment& one : edit.sealed)
+    if (!write_index(*one.writer, one.meta)) break;
+  drop_old_cache();
+  return changes;
+}
+
+// Starts to write the rolled segments to the disk, and returns them.
+Result<std::vector<RolledSegment>> Sealer::write_out_rolled() {
+  std::vector<RolledSegment> rolled;
+  {
+    const MutexLock lock(versions_.locks.change);  // the last sealing has then written its indexes
+    rolled = versions_.current()->rolled;
+  }
+  for (const RolledSegment& one : rolled) {
+    {
+      // Once it is sealed, a replica may continue in it, and the file must keep its size.
+      const MutexLock lock(versions_.locks.change);
+      if (!has_writer(versions_.current()->rolled, one)) continue;
+      if (versions_.is_retired()) return Errc::closed;
+      one.writer->release_rest();
+    }
+    one.writer->shared_file()->mapping->finish();
+    if (auto file = core_.storage->open(one.meta.name(), OpenMode::read)) (*file)->write_out();
+  }
+  return rolled;
+}
+
+Result<void> Sealer::catch_up() {
+  while (is_behind()) {
+    const std::uint32_t key = sealed_.prepare();
+    if (sealing_.load() != 0 && is_behind()) {
+      sealed_.wait(key, std::nullopt);
+      continue;
+    }
+    sealed_.cancel();
+    if (is_behind()) return seal_rolled();
+  }
+  return {};
+}
+
+Result<void> Sealer::seal_all() {
+  Changes changes;
+  {
+    const MutexLock lock(versions_.locks.change);
+    VARVE_TRY_ASSIGN(Appender::Pause pause, appender_.pause());
+    const auto version = versions_.current();
+    const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
+    if (!unrecorded.empty() &&
+        unrecorded.back().meta.end_offset != unrecorded.back().meta.base_offset) {
+      const VersionEdit edit = seal_all_edit(*version, pause.end());
+      VARVE_TRY_ASSIGN(changes, versions_.commit(edit));
+      pause.resume_after(edit, changes);
+      core_.counters.rolled.add(1);
+      finish(unrecorded, changes);
+    }
+    appender_.discard_spare();
+  }
+  report(changes);
+  return {};
+}
+
+Result<void> Sealer::roll(const SegmentWriter& segment) {
+  {
+    const MutexLock lock(versions_.locks.change);
+    auto rolled = appender_.roll_if_active(segment);
+    if (rolled || rolled.error() != Errc::no_space) return rolled;
+  }
+  return seal_all();
+}
+
+Result<Offset> Sealer::roll_and_seal() {
+  if (core_.failure.happened()) return core_.failure.answer();
+  if (const Filling filling = appender_.filling(); filling.segment)
+    VARVE_TRY(roll(*filling.segment));
+  VARVE_TRY(seal_rolled());
+  appender_.wake_maintenance();
+  const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
+  return Offset{sealed.empty() ? core_.marks.start.load() : sealed.back().end_offset};
+}
+
+void Sealer::finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const {
+  for (const auto& [meta, writer] : unrecorded) {
+    writer->release_rest();
+    if (has_segment(changes.sealed, meta.id)) (void)write_index(*writer, meta);
+  }
+}
+
+Result<void> Sealer::retire(bool all_sealed, NamedPins& pins) {
+  const MutexLock lock(versions_.locks.change);  // any commit in between would remove the mark
+  auto closed = all_sealed ? mark_clean() : Result<void>();
+  if (closed) closed = pins.rewrite_if_deleted(lock);
+  versions_.retire();
+  return closed;
+}
+
+Result<void> Sealer::mark_clean() {
+  if (core_.current.facts()->clean) return {};
+  if (!appender_.mark_end()) return {};  // the next open recovers the log
+  const auto active = appender_.active();
+  const auto meta = active ? std::optional(active->meta(false)) : std::nullopt;
+  const bool is_blank = active && active->is_blank();
+  if (active && !is_blank) {
+    (void)write_index(*active, *meta);
+    // The next frame's header stays, because tailers look there for more.
+    StorageFile& file = *active->shared_file()->file;
+    auto trimmed = file.resize(whole_pages(active->position().value + frame_header_bytes));
+    if (trimmed) trimmed = file.sync();
+    if (!trimmed) {
+      core_.fail(trimmed.error());
+      return trimmed;
+    }
+  }
+  VersionEdit edit = close_edit(appender_.end(), meta, is_blank);
+  edit.epoch = appender_.epoch().value;
+  VARVE_TRY(versions_.commit(edit));
+  if (is_blank)  // otherwise the next open deletes it
+    (void)remove_dropped(*core_.storage, versions_.current()->manifest(),
+                         {{active->id(), active->base_offset()}});
+  return {};
+}
+
+Result<void> Sealer::write_index(const SegmentWriter& writer, const SegmentMeta& meta) const {
+  return store_index(*core_.storage, *writer.index(), {meta.base_offset},
+                     {core_.log, meta.id, meta.end_position});
+}
+
+// Endless appending would otherwise fill the memory with pages that are rarely read again, and the
+// system would have to free one for each new page.
+void Sealer::drop_old_cache() {
+  const auto keep = core_.options.page_cache_bytes;
+  const std::uint64_t end = appender_.end().next_position;
+  if (!keep || end < *keep) return;
+  const auto list = core_.current.list();
+  const SegmentTable& sealed = list->sealed;
+  const std::size_t dropped = sealed.count_before(
+      [from = cached_from_](const SegmentMeta& meta) { return meta.base_position < from; });
+  for (SegmentTable::Iterator next(sealed, dropped); next != sealed.end(); ++next) {
+    const std::uint64_t after = (*next).next_position();
+    if (after > end - *keep) return;
+    cached_from_ = after;
+    if (auto file = core_.storage->open((*next).name(), OpenMode::read)) (*file)->drop_cache();
+  }
+}
+
+void Sealer::report(const Changes& changes) {
+  for (const SegmentMeta& meta : changes.sealed) {
+    wake_compaction();
+    core_.tell([&](Observer& observer) { observer.on_rolled(meta.info()); });
+  }
+  for (const SegmentMeta& meta : changes.removed)
+    core_.tell([&](Observer& observer) { observer.on_removed(meta.info()); });
+}
+
+void Sealer::on_sealed(std::function<void()> call) {
+  const std::lock_guard lock(listener_mutex_);
+  listener_ = std::move(call);
+}
+
+void Sealer::wake_compaction() {
+  const std::lock_guard lock(listener_mutex_);
+  if (listener_) listener_();
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,105 @@
+// Which holds stop which deletions, and how a full log names them.
+#include <atomic>
+#include <chrono>
+#include <future>
+#include <optional>
+#include <string>
+
+#include "support/catch.hpp"
+#include "support/log_tools.hpp"
+#include "varve/faulty_storage.hpp"
+
+namespace varve::test {
+namespace {
+
+enum class HeldBy { pin, named_pin, reader, checkpoint };
+
+// Holds all records of the log for as long as the result lives.
+std::optional<Pin> hold_all(Log& log, HeldBy holder) {
+  if (holder == HeldBy::pin) return log.pin(Offset{0}).value();
+  if (holder == HeldBy::named_pin) REQUIRE(log.pin("audit", Offset{0}));
+  if (holder == HeldBy::reader) REQUIRE(log.open_reader("audit"));
+  if (holder == HeldBy::checkpoint) REQUIRE(log.checkpoint(Offset{0}, bytes("state")));
+  return std::nullopt;
+}
+
+TEST_CASE("holds: each kind stops the deletions that it should", "[holds]") {
+  const HeldBy holder =
+      GENERATE(HeldBy::pin, HeldBy::named_pin, HeldBy::reader, HeldBy::checkpoint);
+  const bool is_checkpoint = holder == HeldBy::checkpoint;
+  CAPTURE(holder);
+  Options options = small_log();
+  options.delete_consumed = true;
+  Log log = open_log(make_memory_storage(), options);
+  const auto held = hold_all(log, holder);
+  const std::string value(1000, 'x');
+  while (log.segments().size() < 4) REQUIRE(log.append({bytes("key"), bytes(value)}, os_ack));
+  const Offset end = log.roll().value();
+
+  SECTION("retention") {
+    REQUIRE(log.set_retention({.bytes = 1}));
+    REQUIRE(log.tick());
+    CHECK(log.start_offset() == Offset{0});
+  }
+  SECTION("consumption") {
+    REQUIRE(log.open_reader("done", {.start = end}));
+    REQUIRE(log.tick());
+    CHECK(log.start_offset() == Offset{0});
+  }
+  SECTION("a later checkpoint") {
+    REQUIRE(log.checkpoint(end, bytes("later")));
+    CHECK(log.start_offset() == (is_checkpoint ? end : Offset{0}));
+  }
+  SECTION("truncate_prefix") {
+    CHECK(log.truncate_prefix(end).has_value() == !is_checkpoint);
+    CHECK(log.start_offset() == (is_checkpoint ? Offset{0} : end));
+  }
+  SECTION("compaction") {
+    CHECK(log.compact().value().records_removed == (is_checkpoint ? 0 : end.value - 1));
+  }
+}
+
+TEST_CASE("holds: a full log names what holds its records", "[holds]") {
+  const auto [holder, name] =
+      GENERATE(table<HeldBy, const char*>({{HeldBy::pin, "a Pin"},
+                                           {HeldBy::named_pin, "'audit'"},
+                                           {HeldBy::reader, "'audit'"},
+                                           {HeldBy::checkpoint, "checkpoint"}}));
+  const bool consumes = GENERATE(false, true);
+  CAPTURE(holder, consumes);
+  Options options = small_log();
+  options.log_bytes_max = std::uint64_t{4} * small_segment;
+  options.delete_consumed = consumes;
+  options.retention.bytes = consumes ? 0 : small_segment;
+  Log log = open_log(make_memory_storage(), options);
+  const auto held = hold_all(log, holder);
+  Result<Offset> appended = Offset{};
+  while (appended) appended = append_text(log, std::string(1000, 'x'));
+  CHECK(fails_with(appended, Errc::full, {name, "holds the records from offset 0"}));
+}
+
+TEST_CASE("holds: a new pin does not wait for the sync of a rolled segment", "[holds]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  std::atomic<Log*> sealing{nullptr};
+  std::future<bool> pinned;
+  auto status = std::future_status::timeout;
+  storage->on_call([&](StorageOp op, std::string_view name) {
+    if (op != StorageOp::sync || !name.ends_with("0.log")) return;
+    if (Log* const log = sealing.exchange(nullptr)) {
+      pinned = std::async(std::launch::async, [log] {
+        return log->pin(Offset{0}).has_value() && log->pin("audit", Offset{0}).has_value();
+      });
+      status = pinned.wait_for(std::chrono::seconds(30));
+    }
+  });
+  Log log = open_log(storage);
+  fill_segments(log, 2);
+  sealing = &log;
+  REQUIRE(log.tick());
+  REQUIRE(pinned.valid());
+  CHECK(status == std::future_status::ready);
+  CHECK(pinned.get());
+}
+
+}  // namespace
+}  // namespace varve::test
