@@ -350,9 +350,7 @@ Result<void> ReplicaWriter::install_received() {
   };
   const auto changes = change_end(plan, [&]() -> Result<void> {
     VARVE_TRY(receiver_->name_files());
-    const Manifest manifest = versions_.current()->manifest();
-    VARVE_TRY_ASSIGN(const auto gone, remove_dropped(*core_->storage, manifest, manifest.dropped));
-    versions_.forget_dropped(gone);
+    VARVE_TRY(versions_.remove_files(core_->current.facts()->dropped));
     commit({receiver_->end().next_offset});
     return {};
   });

@@ -72,8 +72,7 @@ Result<void> PrefixTrimmer::truncate_prefix(Offset new_start) {
 Result<void> PrefixTrimmer::make_removable(Offset new_start) {
   if (is_worth_sealing(new_start)) VARVE_TRY(sealer_.seal_all());
   VARVE_TRY(appender_.flusher().wait_durable(new_start.value, std::nullopt, /*appended=*/true));
-  return store_in_any_room(*core_.storage, versions_.current()->manifest(),
-                           [&] { return sealer_.seal_rolled(); });
+  return sealer_.seal_rolled(/*frees_space=*/true);
 }
 
 // Whether so much of the active segment is below `new_start` that deleting it is worth a new
@@ -161,7 +160,7 @@ std::optional<std::uint64_t> PrefixTrimmer::deferred_start() const {
   const auto checkpoint = core_.checkpoint.get();
   const std::uint64_t requested = requested_start();
   const std::uint64_t allowed =
-      std::max(checkpoint_limit(checkpoint.value_or(CheckpointMeta{})),
+      std::max(checkpoint ? checkpoint_limit(*checkpoint) : 0,
                std::min(requested, limit(Deletion::truncation, structural_holds(core_)).offset));
   if (allowed <= core_.marks.start.load()) return std::nullopt;
   const auto list = core_.current.list();
@@ -206,11 +205,9 @@ bool PrefixTrimmer::has_spent() const {
 }
 
 bool PrefixTrimmer::is_consumed(std::uint64_t offset) const {
-  const LogTime time = core_.clock.read();
-  const auto readers = with_reader_holds({}, core_, pins_, time);
-  if (!readers || consumed_offset(*readers) < offset) return false;
-  const auto holds = with_pin_holds({}, core_, pins_, time);
-  return holds && limit(Deletion::consumption, *holds).offset >= offset;
+  const auto holds = with_pin_holds({}, core_, pins_, core_.clock.read());
+  return holds && consumed_offset(*holds) >= offset &&
+         limit(Deletion::consumption, *holds).offset >= offset;
 }
 
 // Reads segments and readers' files, so it runs without the change lock.
@@ -268,11 +265,8 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
     if (allowed.offset < wanted)
       be_called_in(next, hold_poll_interval(retention, core_.replicated || pins_.has_readers()));
 
-    VersionEdit edit = plan(
-        whole_segments_below(
-            due.sealed,
-            std::min({wanted, pinned, core_.replicated ? core_.needed_offset.load() : wanted})),
-        checkpoint);
+    const std::uint64_t start = whole_segments_below(due.sealed, std::min(wanted, allowed.offset));
+    VersionEdit edit = plan(start, checkpoint);
     edit.truncations = due.truncations;
     auto committed = commit(edit);
     if (!committed && !is_conflict(committed.error())) return committed.error();
