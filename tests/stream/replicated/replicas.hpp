@@ -101,8 +101,9 @@ class Replicas {
 
   // `never_leads`: a replica that starts no election.
   explicit Replicas(TopicConfig config = {}, std::shared_ptr<SubmitScript> submits = nullptr,
-                    const TierOptions& tier = {}, std::optional<std::size_t> never_leads = {})
-      : script(std::move(submits)), config_(std::move(config)) {
+                    const TierOptions& tier = {}, std::optional<std::size_t> never_leads = {},
+                    Millis snapshot_spread = {})
+      : script(std::move(submits)), config_(std::move(config)), snapshot_spread_(snapshot_spread) {
     options_.environment = std::make_shared<TestClock>();
     options_.logger = events;
     options_.expiration_interval = 50ms;
@@ -301,6 +302,7 @@ class Replicas {
 
   PartitionPorts make_ports(std::size_t i) {
     PartitionPorts ports;
+    ports.snapshot_spread = snapshot_spread_;
     ports.replicate = [this, i](auto&&, auto&&) -> Result<std::shared_ptr<Replicator>> {
       auto real = nodes_.at(i).raft->replicator("t-0", {.founders = founders_});
       if (script) real = std::make_shared<ScriptedReplicator>(real, *script);
@@ -364,6 +366,7 @@ class Replicas {
   const TopicPartition id_{"t", 0};
   const Uuid topic_id_{1};
   TopicConfig config_;
+  const Millis snapshot_spread_;
   BrokerOptions options_;
   std::vector<std::string> founders_;
   std::atomic<std::int64_t> start_offset_{0};
