@@ -98,11 +98,9 @@ struct BackupSource final : stream::ServiceCalls {
     return first_segment(nodes.node(nodes.size() == 1 ? 1 : nodes.leader("t")).directory);
   }
   bool is_held(const stream::TopicPartition& id) {
-    return dynamic_cast<stream::NodeService&>(service().direct())
-        .node()
-        .find_partition(id)
-        ->holds()
-        .has_backup();
+    auto& node = dynamic_cast<stream::NodeService&>(service().direct()).node();
+    return std::ranges::count(node.find_partition(id)->holds(), detail::HoldKind::backup,
+                              &detail::Hold::kind) > 0;
   }
 
   // Writes `id` to both partitions of "t", and the offset 1 for the group `id`.

@@ -209,6 +209,9 @@ TEST_CASE("disk: an open transaction is listed, and never yields", "[stream][dis
   CHECK(hold.bytes == rig.held(HoldKind::retention).bytes);
   CHECK(hold.age == Millis(5000));
   CHECK(comes_true([&] { return rig.findings("disk-held") == 1; }));
+  const std::string refusal = rig.offer(rig.quarter_mib).message;
+  CHECK(refusal.find("a hold of the kind transaction") != std::string::npos);
+  CHECK(refusal.find(hold.owner) == std::string::npos);
   CHECK(rig.offset(ListOffset::earliest).offset == 0);
   REQUIRE(client.end(true) == Errc::none);
   CHECK(comes_true([&] { return rig.findings("disk-held") == 0; }));

@@ -13,11 +13,8 @@ void BackupServer::list_holds(Holds& all) {
   std::unique_lock lock(mutex_);
   const std::map<std::uint64_t, Session> sessions = sessions_;
   lock.unlock();
-  const auto age_of = [](Clock::time_point since) {
-    return std::chrono::floor<Millis>(Clock::now() - since);
-  };
   for (const auto& [backup, session] : sessions) {
-    const std::string owner = fmt::format("backup {:016x}", backup);
+    const std::string owner = backup_owner(backup);
     const auto give_way = [this, number = backup](const TopicPartition& id) {
       return [this, number, id](std::int64_t) {
         yield(number, id);
@@ -27,15 +24,18 @@ void BackupServer::list_holds(Holds& all) {
     for (const auto& [id, lease] : session.leases) {
       const auto partition = lease.partition.lock();
       const auto log = partition ? partition->replica_view().log : nullptr;
-      const auto hold = log ? partition->holds().find_backup(backup) : std::nullopt;
-      if (!hold) continue;
-      all.push_back({HoldKind::backup, owner, id.topic,
-                     segment_bytes(log->core().segments(), hold->offsets.begin),
-                     age_of(hold->since), give_way(id)});
+      if (!log) continue;
+      for (const detail::Hold& hold : partition->holds()) {
+        if (hold.owner != owner) continue;
+        all.push_back({HoldKind::backup, owner, id.topic,
+                       segment_bytes(log->core().segments(), {hold.offset}), hold.age,
+                       give_way(id)});
+      }
     }
     if (const std::int64_t size = session.log->own_bytes(session.copy.linked); size > 0) {
       all.push_back({HoldKind::backup_copy, owner, session.copy.topic, size,
-                     age_of(session.copy.since), give_way(session.prepared)});
+                     std::chrono::floor<Millis>(Clock::now() - session.copy.since),
+                     give_way(session.prepared)});
     }
   }
 }
@@ -53,7 +53,7 @@ void BackupServer::yield(std::uint64_t backup, const TopicPartition& id) {
   lock.unlock();
   const auto log = partition ? partition->replica_view().log : nullptr;
   if (!log) return;
-  const auto hold = partition->holds().find_backup(backup);
+  const auto hold = partition->find_hold(backup);
   const std::vector<SegmentInfo> segments = log->core().segments();
   // Compaction could free nothing more than before, and would cost the backup its cut.
   if (hold && hold->only_compacts && !context_.disk->is_full() &&

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "stream/base/context.hpp"
 
 namespace varve::inline v0::stream {
@@ -48,7 +50,10 @@ bool DiskBudget::admits(std::int64_t size) const {
 }
 
 std::string DiskBudget::shortage() const {
-  const std::string remedy = "; lower a topic's retention, delete records or topics, or ";
+  std::string remedy = "; lower a topic's retention, delete records or topics, or ";
+  if (const HoldRule* const rule = holder_)
+    remedy.insert(
+        0, fmt::format(", and a hold of the kind {} keeps data ({})", rule->name, rule->remedy));
   if (!is_limited_by_volume())
     return "the broker's directory has reached disk.bytes_max" + remedy + "raise the limit";
   return "the disk is full except for disk.reserve_bytes" + remedy + "add space";

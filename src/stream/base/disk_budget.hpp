@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include "stream/api/common.hpp"
+#include "stream/api/holds.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -41,6 +41,8 @@ class VARVE_EXPORT DiskBudget {
   bool admits(std::int64_t size) const;
   // Why admits() has failed, and the remedy.
   std::string shortage() const;
+  // The kind of hold that shortage() names, or null. Producers may not see owners and other topics.
+  void set_holder(const HoldRule* rule) { holder_ = rule; }
   // For admitted batches that are not allocated yet. A negative size ends the promise.
   void promise(std::int64_t size) { promised_ += size; }
 
@@ -72,6 +74,7 @@ class VARVE_EXPORT DiskBudget {
   std::atomic<bool> full_{false};
   std::atomic<bool> requested_{false};
   std::atomic<bool> has_full_nodes_{false};
+  std::atomic<const HoldRule*> holder_{nullptr};
 
   mutable std::mutex mutex_;
   std::function<void()> request_;

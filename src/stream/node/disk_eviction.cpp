@@ -30,10 +30,13 @@ struct EvictionQueue {
   }
 };
 
+// Once the backups have given way.
 std::vector<SegmentInfo> evictable_segments(const Partition& partition, const PartitionView& view) {
   constexpr std::uint64_t active_bytes_min = 64u << 10;  // its successor takes space too
   std::vector<SegmentInfo> segments = view.log->core().segments();
-  const std::int64_t held = partition.first_held(view.stable);
+  HoldList holds = partition.holds();
+  std::erase_if(holds, [](const auto& one) { return one.kind == detail::HoldKind::backup_cut; });
+  const std::int64_t held = permitted(Deletion::eviction, holds, view.high_watermark);
   std::erase_if(segments, [&](const SegmentInfo& one) {
     const std::int64_t end = as_number(one.offsets.end);
     return end <= partition.evicted_below() || end > held ||
@@ -85,8 +88,9 @@ void DiskEviction::evict(const std::vector<std::shared_ptr<Partition>>& partitio
   for (EvictionQueue& queue : queues) by_age.emplace(queue.next_time(), &queue);
   while (size > 0 && !by_age.empty()) {
     EvictionQueue& oldest = *by_age.begin()->second;
-    // Skipping it would delete newer records, which the backup may not have.
-    if (oldest.partition->holds().has_backup()) break;
+    // A backup has it. Skipping it would delete newer records, which the backup may not have.
+    const std::int64_t end = as_number(oldest.segments[oldest.chosen].offsets.end);
+    if (permitted(Deletion::eviction, oldest.partition->holds(), end) < end) break;
     by_age.erase(by_age.begin());
     const std::uint64_t freed = oldest.segments[oldest.chosen++].bytes;
     oldest.chosen_bytes += freed;

@@ -21,16 +21,22 @@ bool is_of_backup(const Hold& hold) {
 }
 
 // The holds that keep at least `bytes_min` although no retention asks for that, and cannot yield.
-Findings findings_of_holds(const Holds& holds, std::int64_t bytes_min, const DiskBudget& budget) {
-  constexpr std::size_t findings_max = 10;
+Holds largest_holds(const Holds& holds, std::int64_t bytes_min, const DiskBudget& budget) {
+  constexpr std::size_t holds_max = 10;
+  Holds all = merge_holds(holds);
+  std::erase_if(all, [&](const Hold& hold) {
+    // DiskLimits::bytes_max does not count a backup's copy.
+    return hold.bytes < bytes_min || hold.kind == HoldKind::retention ||
+           hold.kind == HoldKind::archived || hold.kind == HoldKind::backup ||
+           (hold.kind == HoldKind::backup_copy && !budget.is_limited_by_volume());
+  });
+  all.resize(std::min(all.size(), holds_max));
+  return all;
+}
+
+Findings findings_of_holds(const Holds& holds) {
   Findings all;
-  for (const Hold& hold : merge_holds(holds)) {
-    if (hold.bytes < bytes_min || all.size() == findings_max) break;
-    if (hold.kind == HoldKind::retention || hold.kind == HoldKind::archived ||
-        hold.kind == HoldKind::backup)
-      continue;
-    // DiskLimits::bytes_max does not count these.
-    if (hold.kind == HoldKind::backup_copy && !budget.is_limited_by_volume()) continue;
+  for (const Hold& hold : holds) {
     const HoldRule& rule = rule_of(hold.kind);
     all.emplace_back(
         disk_held,
@@ -150,7 +156,9 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
       return finish_pass(true);
     // With evictions the space is always near the headroom, so a backup may use half of that.
     const bool is_low = budget_.available() < (evicts() ? headroom() / 2 : headroom());
-    findings_.set(is_low ? findings_of_holds(holds, headroom() / 2, budget_) : Findings());
+    const Holds largest = is_low ? largest_holds(holds, headroom() / 2, budget_) : Holds();
+    budget_.set_holder(largest.empty() ? nullptr : &rule_of(largest.front().kind));
+    findings_.set(findings_of_holds(largest));
     if (!is_tight()) return finish_pass(false);
     if (!was_tight) return finish_pass(true);
     make_holds_yield(holds, is_low);

@@ -173,7 +173,7 @@ void LocalPartition::delete_below(std::int64_t offset, std::int64_t start,
     return done({to_status(truncated.error())});
   Log& log = state().log()->core();
   // If the pin cannot be stored, the backup loses the records and moves to a later point in time.
-  if (holds().first_for_backups(offset) < offset &&
+  if (permitted(Deletion::truncation, holds(), offset) < offset &&
       log.pin(deletion_pin, as_offset(offset), {.expire_after = Millis(1)})) {
     state().hide_below(offset);
   } else if (auto truncated = log.truncate_prefix(as_offset(offset)); !truncated) {
@@ -190,7 +190,7 @@ void LocalPartition::resume_deletion() {
   if (!pin) return;
   const std::int64_t hidden = as_number(pin->offset);
   state().hide_below(hidden);
-  const std::int64_t start = holds().first_for_backups(hidden);
+  const std::int64_t start = permitted(Deletion::truncation, holds(), hidden);
   if (log.truncate_prefix(as_offset(start)) && start == hidden) (void)log.unpin(deletion_pin);
 }
 

@@ -321,7 +321,7 @@ void Partition::evict(const SegmentInfo& last, std::uint64_t size, Done<Status> 
                     sealed = last.sealed]() -> Status {
     if (state_.snapshot_offset() < end) store_snapshot();
     const PartitionView now = replica_view();
-    if (!now.log || !is_evictable() || holds().has_backup() || end > first_held(now.stable))
+    if (!now.log || !is_evictable() || permitted(Deletion::eviction, holds(), end) < end)
       return {Errc::policy_violation, "the partition has changed"};
     Log& log = now.log->core();
     if (!sealed) {

@@ -69,12 +69,16 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // Keeps the leader's records in place for a backup: retention and compaction wait, and records
   // that DeleteRecords has hidden stay in the log. An unbroken hold of that backup continues.
   void hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> done);
-  const PartitionHolds& holds() const { return state_.holds(); }
-  // Unlike the other members, the next three may wait for the disk.
+  // What needs this replica's records. Every deletion asks permitted() with these.
+  HoldList holds() const { return state_.list_holds(); }
+  // Unlike the other members, the next four may wait for the disk.
+  std::optional<BackupHold> find_hold(std::uint64_t backup) const {
+    return state_.holds().find_backup(backup);
+  }
   // Nullopt unless this replica has led ever since the hold began.
   std::optional<BackupHold> unbroken_hold(std::uint64_t backup) const;
   void end_hold(std::uint64_t backup);
-  // Adds what keeps this replica's records, except for backups.
+  // Adds the bytes that the holds keep, except for backups.
   void list_holds(Holds& all) const;
 
   // Completes when all that was acknowledged before is visible. Opens a local log if necessary. On
@@ -126,8 +130,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   virtual void set_start_offset(std::int64_t /*offset*/) {}
   // The greatest such offset, which may be beyond this replica's end.
   std::int64_t deleted_below() const { return state_.deleted_below(); }
-  // The lowest offset that a restore from snapshots may have to undo, or `limit` if that is less.
-  std::int64_t first_held(std::int64_t limit) const { return holds().first_in_window(limit); }
   // See PartitionPorts. Errors: varve::Errc::closed while the log is not open.
   bool has_notes() const { return ports_.append_note != nullptr; }
   virtual void append_note(const LogNote& /*note*/, const Done<Result<void>>& done) {

@@ -72,7 +72,9 @@ Compaction partition_compaction(Compaction topic, const CompressionLevels& level
                                 const Context& context, PartitionState& state) {
   topic.remove_keyless = true;
   topic.expire_when_idle = true;
-  topic.limit = [&state] { return as_offset(state.compaction_limit()); };
+  topic.limit = [&state] {
+    return Offset{detail::limit(Deletion::compaction, state.list_holds()).offset};
+  };
   topic.discard = [&state](const BatchView& view) {
     const auto stored = view_stored(view);
     if (!stored || !stored->header.transactional() || stored->header.control()) return false;

@@ -1,8 +1,5 @@
 // The members of Partition that begin, end and list its holds.
-#include <algorithm>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "stream/partition/partition.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -35,7 +32,7 @@ void Partition::hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> d
 }
 
 std::optional<BackupHold> Partition::unbroken_hold(std::uint64_t backup) const {
-  auto hold = holds().find_backup(backup);
+  auto hold = find_hold(backup);
   const PartitionView now = view();
   if (!hold || !now.status.ok() || now.leader_epoch != hold->leader_epoch) return std::nullopt;
   return hold;
@@ -55,31 +52,23 @@ void Partition::list_holds(Holds& all) const {
   const PartitionView now = replica_view();
   if (!now.log) return;
   const std::vector<SegmentInfo> segments = now.log->core().segments();
-  const auto add = [&](HoldKind kind, std::string owner, std::int64_t begin) {
-    all.push_back({kind, std::move(owner), id_.topic, segment_bytes(segments, as_offset(begin)),
-                   age_at(*now.log, begin, context_.now_ms())});
+  const auto add = [&](HoldKind kind, const detail::Hold& hold) {
+    all.push_back({kind, hold.owner, id_.topic, segment_bytes(segments, {hold.offset}),
+                   age_at(*now.log, as_number({hold.offset}), context_.now_ms())});
   };
-  add(HoldKind::retention, {}, 0);
-  if (now.stable < now.high_watermark) {
-    const auto open =
-        state_.read_producers([](const ProducerState& known) { return known.open_transactions(); });
-    if (!open.empty()) {
-      add(HoldKind::transaction, fmt::format("producer {}", open.front().producer.id),
-          open.front().transaction_first_offset);
-    }
+  add(HoldKind::retention, {});
+  HoldList held = holds();
+  for (const detail::Hold& hold : held) {
+    if (as_number({hold.offset}) >= now.high_watermark) continue;
+    if (hold.kind == detail::HoldKind::transaction) add(HoldKind::transaction, hold);
+    if (hold.kind == detail::HoldKind::restore_window) add(HoldKind::restore_window, hold);
   }
   // A replica also keeps the records that it has hidden, until a restore cannot bring them back.
-  const std::int64_t start = now.log->start_offset();
-  const bool hides = start < holds().first_for_backups(now.local_start);
-  const std::int64_t undoable = first_held(now.stable);
-  if (undoable < now.stable) add(HoldKind::restore_window, {}, undoable);
-  if (hides && now.replicated) {
-    all.push_back({HoldKind::restore_window,
-                   {},
-                   id_.topic,
-                   segment_bytes(segments, {}, as_offset(std::min(now.local_start, undoable)))});
-  }
-  if (now.archive) now.archive->list_holds(now, id_.topic, all);
+  const std::int64_t hidden = permitted(Deletion::truncation, held, now.local_start);
+  if (now.replicated && hidden > now.log->start_offset())
+    all.push_back(
+        {HoldKind::restore_window, {}, id_.topic, segment_bytes(segments, {}, as_offset(hidden))});
+  if (now.archive) now.archive->list_holds(now, id_.topic, std::move(held), all);
 }
 
 }  // namespace varve::inline v0::stream

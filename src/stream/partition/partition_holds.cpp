@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 namespace varve::inline v0::stream {
+
+std::string backup_owner(std::uint64_t backup) { return fmt::format("backup {:016x}", backup); }
 
 void PartitionHolds::set_window(Millis time) {
   const std::lock_guard lock(mutex_);
@@ -17,13 +21,6 @@ void PartitionHolds::add_commit(std::int64_t stable_offset) {
   if (!commits_.empty() && commits_.back().until >= now + window_) return;
   std::erase_if(commits_, [now](const Commit& one) { return one.until <= now; });
   commits_.push_back({stable_offset, now + window_ + std::chrono::seconds(1)});
-}
-
-std::int64_t PartitionHolds::first_in_window(std::int64_t limit) const {
-  const std::lock_guard lock(mutex_);
-  if (commits_.empty()) return limit;
-  const auto first = std::ranges::upper_bound(commits_, Clock::now(), {}, &Commit::until);
-  return first == commits_.end() ? limit : std::min(limit, first->offset);
 }
 
 std::optional<BackupHold> PartitionHolds::add_backup(std::uint64_t backup, BackupHold hold) {
@@ -47,16 +44,18 @@ std::optional<BackupHold> PartitionHolds::find_backup(std::uint64_t backup) cons
   return found->second;
 }
 
-bool PartitionHolds::has_backup() const {
+void PartitionHolds::append_to(HoldList& holds) const {
   const std::lock_guard lock(mutex_);
-  return !backups_.empty();
-}
-
-std::int64_t PartitionHolds::first_for_backups(std::int64_t limit) const {
-  const std::lock_guard lock(mutex_);
-  for (const auto& [backup, hold] : backups_)
-    limit = std::min(limit, as_number(hold.offsets.begin));
-  return limit;
+  if (commits_.empty() && backups_.empty()) return;
+  const Clock::time_point now = Clock::now();
+  const auto first = std::ranges::upper_bound(commits_, now, {}, &Commit::until);
+  if (first != commits_.end())
+    holds.push_back({detail::HoldKind::restore_window, as_offset(first->offset).value});
+  for (const auto& [backup, hold] : backups_) {
+    holds.push_back({detail::HoldKind::backup, hold.offsets.begin.value, backup_owner(backup),
+                     std::chrono::floor<Millis>(now - hold.since)});
+  }
+  if (!backups_.empty()) holds.push_back({detail::HoldKind::backup_cut, 0});
 }
 
 std::int64_t segment_bytes(const std::vector<SegmentInfo>& segments, Offset begin, Offset end) {

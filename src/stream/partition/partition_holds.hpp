@@ -1,18 +1,31 @@
-// PartitionHolds: the offsets below which one replica must not delete or rewrite records.
+// The holds of one replica. varve/detail/base/holds.hpp says which deletions each of them stops.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "stream/api/holds.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/partition/partition_log.hpp"
+#include "varve/detail/base/holds.hpp"
 
 namespace varve::inline v0::stream {
+
+using detail::Deletion;
+using HoldList = std::vector<detail::Hold>;
+
+// The offset below which `deletion` may remove records, or `wanted` if that is less.
+inline std::int64_t permitted(Deletion deletion, const HoldList& holds, std::int64_t wanted) {
+  return as_number(std::min(as_offset(wanted), Offset{detail::limit(deletion, holds).offset}));
+}
+
+std::string backup_owner(std::uint64_t backup);
 
 // Keeps a partition's records in place until a backup has copied them.
 struct BackupHold {
@@ -26,22 +39,21 @@ struct BackupHold {
   std::shared_ptr<Pin> pin{};  // against retention; the last owner may wait for the disk
 };
 
-// Any thread. No member blocks or calls anything else, so any lock may be held.
+// The holds that do not follow from the log. Any thread. No member blocks or calls anything else, so
+// any lock may be held.
 class PartitionHolds {
  public:
   // The restore window: commits that a restore from snapshots may have to undo. `stable_offset` is
   // the last stable offset just before the marker.
   void set_window(Millis time);
   void add_commit(std::int64_t stable_offset);
-  // The lowest offset that must stay for them, or `limit` if that is less.
-  std::int64_t first_in_window(std::int64_t limit) const;
 
   // Both return the hold that has ended.
   std::optional<BackupHold> add_backup(std::uint64_t backup, BackupHold hold);
   std::optional<BackupHold> remove_backup(std::uint64_t backup);
   std::optional<BackupHold> find_backup(std::uint64_t backup) const;
-  bool has_backup() const;
-  std::int64_t first_for_backups(std::int64_t limit) const;
+
+  void append_to(HoldList& holds) const;
 
  private:
   struct Commit {

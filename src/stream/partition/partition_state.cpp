@@ -90,13 +90,19 @@ Result<std::string> PartitionState::export_producers() const {
   return producers_.encode(end_);
 }
 
-// Rewritten batches lose their producer, so compaction also stays below the snapshot.
-std::int64_t PartitionState::compaction_limit() const {
+HoldList PartitionState::list_holds() const {
+  using Kind = detail::HoldKind;
   const std::lock_guard lock(mutex_);
-  if (transactions_stale_) return 0;
-  if (holds_.has_backup()) return 0;
-  return holds_.first_in_window(
-      producers_.stable_offset(std::min(snapshot_offset_, high_watermark())));
+  // After an image, any record may belong to an open transaction. Rewritten batches lose their
+  // producer, so compaction stays below the snapshot.
+  HoldList all{{Kind::uncommitted, transactions_stale_ ? 0 : as_offset(high_watermark()).value},
+               {Kind::unsaved_state, as_offset(snapshot_offset_).value}};
+  if (const auto open = producers_.oldest_transaction()) {
+    all.push_back({Kind::transaction, as_offset(open->first).value,
+                   "producer " + std::to_string(open->second)});
+  }
+  holds_.append_to(all);
+  return all;
 }
 
 void PartitionState::publish(const PartitionLog& log) {

@@ -59,8 +59,8 @@ class VARVE_EXPORT PartitionState {
   // Whether this replica leads, but does not serve yet or has not reached `offset`.
   bool leads_short_of(std::int64_t offset) const;
   Result<std::string> export_producers() const;
-  // The offset below which batches may be rewritten.
-  std::int64_t compaction_limit() const;
+  // All holds but that of an upload, which is a named pin of the log.
+  HoldList list_holds() const;
   auto read_producers(const auto& read) const {
     const std::lock_guard lock(mutex_);
     return read(producers_);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "stream/api/partitions.hpp"
@@ -72,6 +73,11 @@ class VARVE_EXPORT ProducerState {
 
   // The first offset of the oldest open transaction, or `limit` if that is less.
   std::int64_t stable_offset(std::int64_t limit) const;
+  // Its first offset and its producer's id.
+  std::optional<std::pair<std::int64_t, std::int64_t>> oldest_transaction() const {
+    if (open_.empty()) return std::nullopt;
+    return *open_.begin();
+  }
 
   // The aborted transactions that overlap [begin, end).
   std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;

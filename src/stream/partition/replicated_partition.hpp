@@ -90,7 +90,7 @@ class ReplicatedPartition final : public Partition {
   void move_pin();
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
-  void resume_deletion() override { trim(Millis(0)); }
+  void resume_deletion() override;
   void share_deletion();
   void trim(Millis retry_after);
   void request_donation();
@@ -122,7 +122,7 @@ class ReplicatedPartition final : public Partition {
   void abort_open(const AbortTransaction& request, const Done<Status>& done);
 
   std::shared_ptr<Replicator> replicator_;
-  std::optional<Pin> pin_;  // keeps retention below the last stable offset
+  std::optional<Pin> pin_;  // keeps retention below the holds
   bool pin_move_due_ = false;
   std::uint64_t opening_ = 0;
 

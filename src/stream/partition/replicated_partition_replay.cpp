@@ -71,10 +71,12 @@ void ReplicatedPartition::after_apply() {
 }
 
 void ReplicatedPartition::move_pin() {
-  const std::int64_t stable = state().producers().stable_offset(state().end());
-  const std::int64_t held = first_held(stable);
+  const std::int64_t held = permitted(Deletion::replica_retention, holds(), state().end());
   pin_->move_to(as_offset(held));
-  if (held == stable || std::exchange(pin_move_due_, true)) return;
+  // The end of a transaction is a batch, but other holds end without one.
+  if (held == state().producers().stable_offset(state().end()) ||
+      std::exchange(pin_move_due_, true))
+    return;
   post_after(replica_retry, [](Self& self) {
     self.pin_move_due_ = false;
     if (self.pin_) self.move_pin();
@@ -173,6 +175,11 @@ void ReplicatedPartition::set_start_offset(std::int64_t offset) {
   });
 }
 
+void ReplicatedPartition::resume_deletion() {
+  move_pin();
+  trim(Millis(0));
+}
+
 void ReplicatedPartition::share_deletion() {
   if (state().archive())
     (void)state().archive()->truncate_prefix(std::min(state().deleted_below(), state().end()));
@@ -184,7 +191,7 @@ void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
   const std::int64_t start =
-      holds().first_for_backups(first_held(std::min(trim_to_, state().end())));
+      permitted(Deletion::truncation, holds(), std::min(trim_to_, state().end()));
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();
     // The replicator reports a failure of the log.

@@ -8,10 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "stream/api/holds.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/time_range.hpp"
-#include "stream/partition/partition_log.hpp"
+#include "stream/partition/partition_holds.hpp"
 #include "stream/table/table.hpp"
 
 namespace varve::inline v0::stream {
@@ -51,7 +50,8 @@ class PartitionArchive {
   virtual Result<void> configure(Log& log) = 0;
   virtual Result<void> set_retention(Log& log, const Retention& local, const Retention& total) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
-  virtual void list_holds(const PartitionView& view, const std::string& topic, Holds& all) = 0;
+  virtual void list_holds(const PartitionView& view, const std::string& topic, HoldList others,
+                          Holds& all) = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
   // when another attempt is worthwhile. If the cache is full, `ready` is not called.

@@ -113,7 +113,7 @@ Result<ArchiveLeader::Outcome> HeadLeader::upload(Partition& partition, tier::Ar
   const Offset start = std::max(deleted, term_.head.start);
   // An object must hold only final outcomes, and must not straddle the cut of a restore.
   const DueSegments due(view, std::max(archive.offsets().end, start),
-                        partition.first_held(view.stable));
+                        permitted(Deletion::offload, partition.holds(), view.stable));
   if (term_.own_history != archive.history() && (due.any || start > archive.offsets().begin)) {
     term_.wants_to_write = true;
     return Outcome::relist;

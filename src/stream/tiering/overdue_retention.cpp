@@ -40,12 +40,12 @@ Offset expired_in_archive(const tier::Archive& archive, const Log& log, const Re
 
 // The same over the segments on disk.
 Offset expired_on_disk(const PartitionView& view, const std::vector<SegmentInfo>& segments,
-                       const Retention& total, Timestamp now, Offset expired) {
+                       const Retention& total, Timestamp now, Offset expired, Offset unheld) {
   std::uint64_t left = 0;
   for (const SegmentInfo& segment : segments) left += segment.bytes;
   for (const SegmentInfo& segment : segments) {
     left -= segment.bytes;
-    if (!segment.sealed || segment.offsets.end > as_offset(view.stable)) break;
+    if (!segment.sealed || segment.offsets.end > unheld) break;
     if (segment.offsets.end <= expired) continue;
     if (total.bytes == 0 || left < total.bytes) {
       if (total.age <= Millis(0)) break;
@@ -65,11 +65,14 @@ Offset expired_on_disk(const PartitionView& view, const std::vector<SegmentInfo>
 void OverdueRetention::check(Partition& partition, const PartitionView& view,
                              const Retention& total, const std::optional<KnownArchive>& known) {
   if (total.bytes == 0 && total.age <= Millis(0)) return;
+  const Offset unheld =
+      as_offset(permitted(Deletion::expiry, partition.holds(), view.high_watermark));
+  const Offset start = as_offset(view.start);
+  if (unheld <= start) return;
   const Log& log = view.log->core();
   const auto link = read_link(log);
   if (!link.has_value() || !*link) return;
   const Timestamp now = broker_.expiry_time();
-  const Offset start = as_offset(view.start);
   const Offset uploaded = std::max((*link)->verified, start);
 
   Offset expired = start;
@@ -77,7 +80,7 @@ void OverdueRetention::check(Partition& partition, const PartitionView& view,
   if (is_listed) expired = expired_in_archive(known->archive, log, total, now, expired);
   const std::vector<SegmentInfo> segments = log.segments();
   if (!segments.empty() && (!is_listed || segments.back().offsets.begin > uploaded))
-    expired = expired_on_disk(view, segments, total, now, expired);
+    expired = expired_on_disk(view, segments, total, now, expired, unheld);
 
   const Offset overdue = std::min(expired, std::exchange(expired_, expired));
   if (overdue <= start || *deleting_) return;

@@ -164,11 +164,11 @@ void TieredPartition::check_retention() {
   const PartitionView view = partition ? partition->replica_view() : PartitionView();
   if (!view.log || !view.archive || is_detached()) return;
   uploader_.review_limit(view.log->core());
-  if (view.status.ok() && !partition->holds().has_backup())
-    overdue_.check(*partition, view, uploader_.total(), known_for(view));
+  if (view.status.ok()) overdue_.check(*partition, view, uploader_.total(), known_for(view));
 }
 
-void TieredPartition::list_holds(const PartitionView& view, const std::string& topic, Holds& all) {
+void TieredPartition::list_holds(const PartitionView& view, const std::string& topic,
+                                 HoldList others, Holds& all) {
   const Log& log = view.log->core();
   const auto link = read_link(log).value_or(std::nullopt);
   std::vector<SegmentInfo> sealed = log.segments();
@@ -181,11 +181,12 @@ void TieredPartition::list_holds(const PartitionView& view, const std::string& t
   if (const std::int64_t size = segment_bytes(sealed, archived); size > 0)
     all.push_back({HoldKind::pending_upload, {}, topic, size, age_from(archived)});
   // What another hold keeps frees nothing.
-  std::int64_t unheld = std::min(as_number(archived), view.stable);
-  if (const auto partition = partition_.lock())
-    unheld = partition->holds().first_for_backups(partition->first_held(unheld));
+  others.push_back({detail::HoldKind::pending_upload, archived.value});
+  const Offset unheld{
+      detail::limit(is_replica_ ? Deletion::replica_retention : Deletion::retention, others)
+          .offset};
   const auto yield = [self = shared_from_this(), held = view.log, unheld](std::int64_t wanted) {
-    return self->free_archived(held->core(), as_offset(unheld), wanted);
+    return self->free_archived(held->core(), unheld, wanted);
   };
   if (const std::int64_t size = segment_bytes(sealed, {}, archived); size > 0)
     all.push_back({HoldKind::archived, {}, topic, size, age_from({}), yield});
@@ -412,9 +413,7 @@ Result<void> TieredPartition::take_turn(bool& more) {
   more = outcome && *outcome == ArchiveLeader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
-  // A backup's pin holds only the log, so the archive must wait for it here.
-  auto expired =
-      partition->holds().has_backup() ? Result<void>() : expire(*partition, view, archive);
+  auto expired = expire(*partition, view, archive);
   if (outcome && expired) return uploader_.update_times(archive);
   return outcome ? expired : outcome.error();
 }
@@ -444,6 +443,7 @@ Result<void> TieredPartition::expire(Partition& partition, const PartitionView& 
                                      const tier::Archive& archive) {
   const Timestamp now = context_.broker.expiry_time();
   const Offset kept = archive.retention_start(uploader_.total(), now, &view.log->core());
+  if (kept.value > detail::limit(Deletion::expiry, partition.holds()).offset) return {};
   const bool moves = kept > archive.offsets().begin;
   if (moves && !view.replicated) VARVE_TRY(truncate_prefix(as_number(kept)));
   expired_ = as_number(kept);  // hidden even while there is no controller

@@ -33,7 +33,8 @@ class TieredPartition final : public PartitionArchive,
     return uploader_.set_retention(log, local, total);
   }
   Result<void> truncate_prefix(std::int64_t offset) override;
-  void list_holds(const PartitionView& view, const std::string& topic, Holds& all) override;
+  void list_holds(const PartitionView& view, const std::string& topic, HoldList others,
+                  Holds& all) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
   // Also refuses a search that needs the store while too many are waiting for it.
   std::optional<OffsetResult> find_locally(const PartitionView& view,

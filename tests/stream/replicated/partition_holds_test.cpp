@@ -46,7 +46,7 @@ bool passes_hold(Deleter deleter, Partition& partition, std::chrono::seconds tim
   const auto is_gone = [&] {
     if (deleter == Deleter::compaction) (void)log.compact();
     if (const auto segments = log.segments(); deleter == Deleter::eviction && segments.size() > 1) {
-      const SegmentInfo last = segments[segments.size() - 2];
+      const SegmentInfo& last = segments[segments.size() - 2];
       wait_for<Status>([&](const auto& done) { partition.evict(last, last.bytes, done); });
     }
     Reader reader = log.reader(as_offset(watched));
@@ -133,6 +133,41 @@ TEST_CASE("holds: the restore window stops every deletion after a commit", "[str
   REQUIRE(group.mark({1, 0}, commits) == Errc::none);
   group.fill(held_offset);
   check_cell(deleter, *group.at(group.leader()), commits, nullptr);
+}
+
+TEST_CASE("holds: a replica's holds limit compaction, uploads and the archive's expiry",
+          "[stream]") {
+  Replicas group({}, nullptr, {}, {}, 1h);
+  group.fill(held_offset);
+  group.produce(in_transaction("open", {1, 0}, 0));
+  const std::int64_t end = group.fill(held_offset);
+  const auto partition = group.at(group.leader());
+  using Limits = std::array<std::int64_t, 3>;
+  const auto limits = [&] {
+    const HoldList holds = partition->holds();
+    return Limits{permitted(Deletion::compaction, holds, end),
+                  permitted(Deletion::offload, holds, end),
+                  permitted(Deletion::expiry, holds, end)};
+  };
+  // Compaction also waits for the snapshot of a sealed segment.
+  CHECK(comes_true([&] { return limits() == Limits{held_offset, held_offset, held_offset}; }));
+  REQUIRE(group.mark({1, 0}, true) == Errc::none);
+  CHECK(limits() == Limits{held_offset, held_offset, end});
+  begin_backup(*partition);
+  CHECK(limits() == Limits{0, held_offset, 0});
+}
+
+TEST_CASE("holds: the restore window is listed beside an older transaction", "[stream]") {
+  Replicas group({}, nullptr, {}, {}, 1h);
+  group.produce(in_transaction("open", {1, 0}, 0));
+  group.produce(in_transaction("committed", {2, 0}, 0));
+  REQUIRE(group.mark({2, 0}, true) == Errc::none);
+  Holds listed;
+  group.at(group.leader())->list_holds(listed);
+  REQUIRE(listed.size() == 3);
+  CHECK(listed[1].owner == "producer 1");
+  CHECK(listed[2].kind == HoldKind::restore_window);  // it stops DeleteRecords, unlike the other
+  CHECK(listed[2].bytes == listed[0].bytes);
 }
 
 }  // namespace

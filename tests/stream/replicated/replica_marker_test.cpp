@@ -59,7 +59,7 @@ TEST_CASE("replica: an image that brings aborted records back does not show them
 
   state.install_image([] { return Result<void>(); }).value();
   CHECK(state.view(true).stable == 0);
-  CHECK(state.compaction_limit() == 0);
+  CHECK(permitted(Deletion::compaction, state.list_holds(), 2) == 0);
   PartitionState after_crash(context, {"t", 0}, "t-0", true);
   after_crash.restore(log.get()).value();
   after_crash.replace_log(log);

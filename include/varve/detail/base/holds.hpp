@@ -19,6 +19,11 @@ enum class Deletion : std::uint8_t {
   checkpoint,   // a checkpoint replaces them
   truncation,   // the application asks for it
   compaction,
+  // The broker's.
+  replica_retention,  // retention in a partition that has replicas
+  eviction,           // the oldest segments of a full disk
+  offload,            // to an archive, which lets retention delete the local copy
+  expiry,             // retention in an archive
 };
 
 // What needs records.
@@ -28,6 +33,13 @@ enum class HoldKind : std::uint8_t {
   checkpoint,   // it needs all records from its offset on
   replication,  // other replicas may still ask for these entries
   uncommitted,  // readers cannot see these records yet
+  // The broker's.
+  transaction,     // it is open
+  restore_window,  // a restore may have to undo a recent commit
+  backup,          // it has yet to copy these records
+  backup_cut,      // at offset 0: a backup also needs the archive, and records that do not change
+  unsaved_state,   // only these records have the state that was derived from them
+  pending_upload,  // the archive lacks these records
 };
 
 // A claim on the records from `offset` on.
@@ -40,13 +52,20 @@ struct Hold {
 
 constexpr bool stops(HoldKind kind, Deletion deletion) noexcept {
   // clang-format off
-  constexpr std::array<std::array<bool, 5>, 5> table{{
-      // retention consumption checkpoint truncation compaction
-      {  true,     true,       true,      false,     false},  // pin
-      {  true,     true,       true,      false,     false},  // reader
-      {  true,     true,       true,      true,      true },  // checkpoint
-      {  true,     true,       true,      true,      true },  // replication
-      {  false,    false,      false,     false,     true },  // uncommitted
+  constexpr std::array<std::array<bool, 9>, 11> table{{
+      // reten- consump- check- trunca- compac- replica_  evic-  off-   expiry
+      // tion   tion     point  tion    tion    retention tion   load
+      {  true,  true,    true,  false,  false,  true,     false, false, false},  // pin
+      {  true,  true,    true,  false,  false,  true,     false, false, false},  // reader
+      {  true,  true,    true,  true,   true,   true,     true,  false, false},  // checkpoint
+      {  true,  true,    true,  true,   true,   true,     true,  false, false},  // replication
+      {  false, false,   false, false,  true,   true,     true,  true,  true },  // uncommitted
+      {  false, false,   false, false,  true,   true,     true,  true,  true },  // transaction
+      {  false, false,   false, true,   true,   true,     true,  true,  false},  // restore_window
+      {  true,  false,   false, true,   false,  true,     false, false, false},  // backup
+      {  false, false,   false, false,  true,   false,    true,  false, true },  // backup_cut
+      {  false, false,   false, false,  true,   false,    false, false, false},  // unsaved_state
+      {  true,  false,   false, false,  false,  true,     false, false, false},  // pending_upload
   }};
   // clang-format on
   return table[static_cast<std::size_t>(kind)][static_cast<std::size_t>(deletion)];
