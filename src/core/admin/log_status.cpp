@@ -14,12 +14,13 @@ namespace {
 std::optional<SegmentMeta> growing_meta(const SegmentList& list, Offset end, Follower* follower) {
   if (!list.active) return std::nullopt;
   const ActiveView& active = *list.active;
+  const SegmentMeta& listed = active.segment.meta();
   SegmentMeta meta;
   if (follower != nullptr) meta = follower->active_meta();
-  if (meta.id != active.id) {  // it is another by now, or nobody was asked
+  if (meta.id != listed.id) {  // it is another by now, or nobody was asked
     meta = {};
-    meta.base_offset = active.base_offset;
-    meta.end_offset = std::max(end.value, active.base_offset);
+    meta.base_offset = listed.base_offset;
+    meta.end_offset = std::max(end.value, listed.base_offset);
   }
   if (active.writer) {
     meta.end_position = static_cast<std::uint32_t>(active.writer->frames_end());

@@ -68,9 +68,9 @@ class TimeSearch {
       segment_end.value = indexed_end = (*segment).end_offset;
       entry = open.find(time_);
     } else if (list->active) {
-      from = std::max(from, list->active->base_offset);
+      from = std::max(from, list->active->segment.meta().base_offset);
       indexed_end = core_.marks.end.load(std::memory_order_acquire);
-      entry = list->active->index->find(time_);
+      entry = list->active->segment.find(time_);
     } else if (!list->sealed.empty()) {
       from = std::max(from, list->sealed.back().end_offset);
     }

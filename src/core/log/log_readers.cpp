@@ -81,7 +81,7 @@ Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions&
                                                : log.open_local_position(name, options));
     named->position = std::move(found.position);
     opened.impl_->name_ = std::move(named);
-    opened.impl_->next = found.offset.value;
+    opened.impl_->cursor_.move_to(found.offset.value);
     return opened;
   };
   auto opened = open(*impl_);

@@ -75,7 +75,7 @@ Result<std::optional<std::deque<Segment>>> map_segments(LogCore& core, const Rep
   if (!last && last.error() != Errc::offset_out_of_range) return last.error();
   // Without sealed segments, the entry before `end` may precede the log's start.
   if (!last) return segments->empty() && reader.prefix_end().index < end ? segments : Segments();
-  if (last->meta().id != list.active->id) return Segments();
+  if (last->meta().id != list.active->segment.meta().id) return Segments();
   segments->push_back(*std::move(last));
   return segments;
 }

@@ -99,8 +99,8 @@ Result<Segment> ReplicaReader::find(const ReplicaPoint& from) const {
     const SegmentMeta active = appender_.active_meta();
     const auto list = core_.current.list();
     if (active.id != 0 && from.index >= active.base_sequence) {
-      if (list->active && list->active->id == active.id)
-        return Segment(active, list->active->file, Index(list->active->index));
+      if (list->active && list->active->segment.meta().id == active.id)
+        return Segment(active, list->active->segment.file(), list->active->segment.index());
       std::this_thread::yield();  // it rolled just now, or the log is about to end elsewhere
       continue;
     }

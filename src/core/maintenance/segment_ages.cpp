@@ -24,7 +24,7 @@ std::optional<SegmentHeader> SegmentAges::header(const View& log, std::size_t i)
     const auto opened = segments_.open(log.sealed[i]);
     return opened ? std::optional(opened->file()->header) : std::nullopt;
   }
-  return log.active != nullptr ? std::optional(log.active->file->header) : std::nullopt;
+  return log.active != nullptr ? std::optional(log.active->segment.file()->header) : std::nullopt;
 }
 
 // The first plausible creation time of a file that was created after sealed[i] was complete.

@@ -4,8 +4,6 @@ target_sources(
   follower.cpp
   pin.cpp
   reader.cpp
-  reader_batch.cpp
   reader_commit.cpp
-  reader_seek.cpp
   subscription.cpp
   watch.cpp)

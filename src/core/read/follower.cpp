@@ -119,7 +119,7 @@ void Follower::follow(TailSegment segment, SegmentList& list) {
   // All memory first, so that it goes on there or stays where it was.
   std::string name = segment.file->name;
   list.active = std::make_shared<ActiveView>(
-      ActiveView{segment.file, segment.index, segment.meta.id, segment.meta.base_offset});
+      ActiveView{Segment::growing(segment.file, Index(segment.index), segment.meta.base_offset)});
   file_ = std::move(segment.file);
   meta_ = segment.meta;
   index_ = segment.index;

@@ -3,19 +3,15 @@
 #include <algorithm>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "read/reader_impl.hpp"
 #include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/kept_batches.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/manifest.hpp"
-#include "varve/detail/segment/control_frame.hpp"
-#include "varve/detail/segment/segment_meta.hpp"
-#include "varve/detail/store/codec.hpp"
-#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0 {
 
@@ -57,509 +53,203 @@ Result<void> look_again(LogCore& core) {
   return core.refresher ? core.refresher->refresh_structure() : Result<void>();
 }
 
+// Moves a reader back if a call throws, because it may have passed damage without reporting it.
+struct SeekBackOnThrow {
+  Reader& reader;
+  Offset to;
+  bool returned = false;
+  ~SeekBackOnThrow() {
+    if (!returned) reader.seek(to);
+  }
+};
+
 }  // namespace
 
-// ---- where to read -----------------------------------------------------------------------------
-
-// Updates what is visible, and the list of segments with it. Returns whether `next` can be read.
-Result<bool> Reader::Impl::see() {
-  Result<void> refreshed;
-  if (core_->refresher) refreshed = core_->refresher->refresh();
-  agreed_ = core_->marks.committed.load(std::memory_order_acquire);
-  // The list after the mark: it then holds the segment of every offset below the mark.
-  const std::uint64_t end = core_->visible_end(options_.visible);
-  if (core_->current.list_number() != version_) {
-    version_ = core_->current.list_number();
-    list_ = core_->current.list();
-    // It may be sealed now, or end elsewhere, for replicas take entries back: look again.
-    if (in_segment_ && (in_active_ || core_->replicated)) leave_segment();
-  }
-  visible_ = options_.until ? std::min(end, options_.until->value) : end;
-  if (next < visible_) return true;
-  if (!refreshed) return refreshed.error();  // only now: what is known is readable all the same
-  const std::uint64_t log_end = core_->marks.end.load(std::memory_order_acquire);
-  if (next > log_end && (!options_.until || next < options_.until->value)) return out_of_range();
-  return false;
+Reader::Impl::Impl(std::shared_ptr<LogCore> core, Offset from, ReadOptions options)
+    : core_(std::move(core)),
+      options_(options),
+      cursor_(core_->options.codecs, core_->options.cipher.get()) {
+  cursor_.move_to(from.value);
+  cursor_.frame().truncations = &core_->truncations.count();
+  cursor_.frame().truncations_seen = core_->truncations.completed();
+  if (core_->refresher) reading_.emplace(core_->truncations, truncations_seen());
 }
 
-// Whether there is something to read. An error: it is not what was asked for.
-Result<bool> Reader::Impl::look() {
-  VARVE_TRY(check_truncations());
-  // What is in the segment that it holds can be read, whatever the log has forgotten since.
-  if (in_segment_ && next < visible_) return true;
-  VARVE_TRY_ASSIGN(const bool there, see());
-  if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
-  return there;
-}
-
-// Discards what is cached about the log after its suffix was truncated. Returns where that was.
-std::uint64_t Reader::Impl::forget_truncated() noexcept {
-  leave_segment();
-  stop = visible_ = 0;
-  return core_->truncations.lowest_since(truncations_seen);
-}
-
-// Fails if the reader is past a truncation, because the records that follow would not continue those that it returned.
-Result<void> Reader::Impl::check_truncations() {
-  if (truncated()) {
-    const std::uint64_t end = forget_truncated();
-    if (end < next) truncated_at_ = std::min(end, truncated_at_.value_or(end));
-    if (reading_ && !truncated_at_) reading_->move_to(truncations_seen);
-  }
-  if (!truncated_at_) return {};
-  return Error(Errc::offset_out_of_range,
-               "the log was truncated at offset " + std::to_string(*truncated_at_) +
-                   " while the reader was at " + std::to_string(next) + "; seek to continue");
-}
-
-Error Reader::Impl::out_of_range() const {
-  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
-  const std::uint64_t end = core_->marks.end.load(std::memory_order_acquire);
-  return detail::range_error("offset " + std::to_string(next) + " is not in [" +
-                                 std::to_string(start) + ", " + std::to_string(end) +
-                                 "); seek to an offset that the log holds",
-                             {{start}, {end}});
-}
-
-void Reader::Impl::leave_segment() noexcept { in_frame_ = in_segment_ = false; }
-
-// What faulted stays unreadable in that mapping, but its medium may be well again by the next call.
-// That one looks for the segment anew.
-void Reader::Impl::leave_faulted() noexcept {
-  if (!file_ || !file_->mapping->faulted()) return;
-  leave_segment();
-  visible_ = 0;
-}
-
-// Enters the segment that holds next, near it.
-Result<void> Reader::Impl::enter_segment() {
-  if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
-  // Whoever seeks about often stays in the segment.
-  if (!frames_ || next < segment_base_ || next >= end_offset_ || entered_version_ != version_ ||
-      file_->mapping->faulted())
-    VARVE_TRY(open_segment());
-  const auto [entry, after] = index_.around(Offset{next});
-  if (entry && entry->position >= segment_header_bytes && entry->position < end_position_.value &&
-      entry->position % frame_alignment == 0) {
-    position_ = {entry->position};
-    expected_ = entry->offset;
-    from_index_ = true;
-    if (after) prefetch_between(*entry, *after);
-  } else {
-    start_of_segment();
-  }
-  in_segment_ = true;
-  in_frame_ = false;
-  return {};
-}
-
-// What the list names may have been replaced since it was made. Whether there is another by now;
-// then it is taken.
-Result<bool> Reader::Impl::renew_list(const Error& error) {
-  if (error != Errc::corrupt && !is_missing(error)) return false;
-  VARVE_TRY(look_again(*core_));
+// Takes the current list of segments. Returns whether it is a new one.
+bool Reader::Impl::update_list() {
   if (core_->current.list_number() == version_) return false;
   version_ = core_->current.list_number();
   list_ = core_->current.list();
   return true;
 }
 
-Result<void> Reader::Impl::open_segment() {
-  // The list may now end below visible_, where a writer is at work. without_truncation() retries.
-  if (truncated()) return Errc::offset_out_of_range;
-  frames_.reset();  // until all else is there: memory may run out on the way
-  file_.reset();
-  index_ = {};
-  if (list_->active && next >= list_->active->base_offset) {
-    const ActiveView& active = *list_->active;
-    file_ = active.file;
-    end_position_ = {file_->mapping->size()};
-    end_offset_ = offset_max.value;
-    index_ = Index(active.index);
-    segment_base_ = active.base_offset;
-    in_active_ = true;
-  } else {
-    const std::optional<SegmentMeta> meta = recent_.find(*list_, version_, next);
-    if (!meta) return lose_missing();
-    auto opened = core_->segments.open(*meta);
-    if (!opened) {
-      VARVE_TRY_ASSIGN(const bool renewed, renew_list(opened.error()));
-      if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
-      if (renewed) return open_segment();
-      const Error error = missing_is_damage(opened.error(), meta->name());
-      if (error != Errc::corrupt) return error;
-      return lose(error.context(), next, meta->end_offset);
-    }
-    std::tie(file_, index_) = std::move(*opened).take_parts();
-    end_position_ = {meta->end_position};
-    end_offset_ = meta->end_offset;
-    segment_base_ = meta->base_offset;
-    in_active_ = false;
-  }
-  std::string name = source_ ? std::move(*source_).take_name() : std::string();
-  name = file_->name;
-  source_.emplace(*file_->mapping, end_position_, in_active_ ? nullptr : file_->populated.get(),
-                  std::move(name));
-  if (in_active_ && sized_version_ != version_) VARVE_TRY(update_file_size());
-  if (in_active_) source_->set_limit(active_limit_);
-  frames_.emplace(*source_, file_->header.salt);
-  entered_version_ = version_;
-  return {};
-}
-
-// Moves over offsets without records, as far as they are visible. Where a log was closed here its
-// segments may since have been compacted into one that reaches further than it did.
-void Reader::Impl::skip_to(std::uint64_t offset) noexcept {
-  next = std::max(next, std::min(offset, visible_));
-}
-
-void Reader::Impl::start_of_segment() noexcept {
-  position_ = {segment_header_bytes};
-  expected_ = segment_base_;
-  from_index_ = false;
-}
-
-// ---- frames ------------------------------------------------------------------------------------
-
-// Enters the frame at position_. False: there was nothing to read in it, and the caller goes on
-// from where the reader stands now.
-Result<bool> Reader::Impl::enter_frame() {
-  if (position_ >= end_position_) {
-    // The list of segments is no older than visible_: no other segment has what is missing here.
-    const std::uint64_t known_end = in_active_ ? visible_ : end_offset_;
-    leave_segment();
-    if (expected_ < known_end)
-      return lose(position_, position_, known_end, "records are missing at its end");
-    if (!in_active_) skip_to(end_offset_);  // its last offsets may have no records
-    return false;
-  }
-  VARVE_TRY_ASSIGN(Frame frame, frames_->read(position_));
-  if (!frame.good() && in_active_) {  // its file may have grown since it was last looked at
-    VARVE_TRY(update_file_size());
-    VARVE_TRY_ASSIGN(frame, frames_->read(position_));
-  }
-  const bool fleeting = is_fleeting();
-  if (frame.good() && frame.header.base_offset == expected_ && (!fleeting || copy_body(frame))) {
-    if (next < expected_) {  // what is before it has no records any more
-      skip_to(expected_);
-      if (next >= visible_) return false;
-    }
-    if (!in_active_ || frame.state == FrameState::sealed) return enter_whole_frame(frame);
-    if (next < expected_ + frame.count) return enter_growing_frame(frame);
-    frame.what = "records are missing from an open frame";
-  } else if (frame.good()) {
-    frame.what = "its offsets do not continue those of the frame before it";
-  }
-  // The zeros that stand for what a medium does not give are no damage.
-  VARVE_TRY(check_medium());
-  if (from_index_) {  // the index is only a hint: look for yourself
-    start_of_segment();
-    return false;
-  }
-  return fleeting ? taken_back() : pass_damage(frame);
-}
-
-// Whether the replicas had not agreed on what comes next when it was looked up. By now they may
-// have taken it back, and agreed on what they wrote over it.
-bool Reader::Impl::is_fleeting() const noexcept {
-  return core_->replicated && options_.visible == Visible::appended && expected_ >= agreed_;
-}
-
-// Whoever reads what may be written over gets a copy. False: it was already.
-bool Reader::Impl::copy_body(Frame& frame) {
-  copied_.assign(frame.body.begin(), frame.body.end());
-  frame.body = copied_;
-  return frame.state == FrameState::sealed && checksum(copied_) == frame.header.body_check;
-}
-
-// Where to go on is known when the log ends where it should.
-Error Reader::Impl::taken_back() {
-  leave_segment();
-  visible_ = 0;
-  return {Errc::offset_out_of_range,
-          "offset " + std::to_string(next) +
-              " was overwritten by a new leader; continue from high_watermark()"};
-}
-
-// A frame that its writer may still be filling. What it holds now is verified, and stays.
-Result<bool> Reader::Impl::enter_growing_frame(const Frame& frame) {
-  from_index_ = false;
-  take_header(frame.header);
-  rest = frame.body;
-  frame_count_ = frame.count;
-  growing_.emplace(frame);
-  in_frame_ = true;
-  return true;
-}
-
-// Takes in what a growing frame has got since it was last looked at. There is more to see: if not
-// in this frame, then it was sealed, and others follow.
-Result<void> Reader::Impl::grow() {
-  VARVE_TRY_ASSIGN(const auto growth, growing_->grow(*source_));
-  if (growth && growth->count > 0) {
-    rest = growth->records;
-    frame_count_ += growth->count;
-    return {};
-  }
-  rewind_frame();
-  return {};
-}
-
-// The file of the active segment grows; a mapping of it is longer than that.
-Result<void> Reader::Impl::update_file_size() {
-  VARVE_TRY_ASSIGN(const std::uint64_t size, file_->file->size());
-  active_limit_ = std::min(end_position_, Position{size});
-  sized_version_ = version_;
-  source_->set_limit(active_limit_);
-  return {};
-}
-
-// Decrypts or decompresses a frame. What is wrong with its bytes is lost like other damage; what
-// only fails now, for want of the key, the codec or memory, still comes next.
-template <class Step>
-auto Reader::Impl::unpack(const Frame& frame, const Step& step) -> decltype(step()) {
-  position_ = frame.position;
-  expected_ = frame_base_;
-  auto unpacked = step();
-  if (!unpacked && unpacked.error() != Errc::corrupt) return unpacked;
-  position_ = frame.end();
-  expected_ = frame.end_offset();
-  if (unpacked) return unpacked;
-  VARVE_TRY(check_medium());
-  return lose(unpacked.error().context(), std::max(next, frame_base_), expected_);
-}
-
-Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
-  from_index_ = false;
-  position_ = frame.end();
-  expected_ = frame.end_offset();
-  if (frame.header.is_control()) {
-    if (const auto gap = parse_gap(frame)) {
-      expected_ = gap->next_offset;
-      skip_to(expected_);
-    } else if (control_kind(frame) == ControlKind::segment_end) {
-      position_ = end_position_;  // nothing comes after it
-    }
-    return false;
-  }
-  take_header(frame.header);
-  frame_count_ = frame.count;
-  growing_.reset();
-  if (next >= expected_) return false;  // all before what is wanted
-  NativeBody native{frame.body, frame.header.append_time_ms};
-  if (frame.header.is_compressed()) [[unlikely]] {
-    const Options& options = core_->options;
-    const auto decrypt = [&] {
-      return decrypt_frame(frame, file_->name, options.codecs, options.cipher.get(), decrypted_);
-    };
-    VARVE_TRY_ASSIGN(const Frame plain, unpack(frame, decrypt));
-    encoded_ = verbatim_batch(plain, options.codecs);
-    if (encoded_ && encoded_->encoded->codec == verbatim_) return false;
-    const auto decompress = [&] {
-      return native_body(plain, file_->name, options.codecs, unpacked_);
-    };
-    VARVE_TRY_ASSIGN(native, unpack(frame, decompress));
-    base_time_ms_ = native.base_time_ms;
-  }
-  rest = native.bytes;
-  if (frame.state == FrameState::sealed) {
-    const auto body = FrameRecords::parse(frame, native);
-    if (!body) return damaged_record(frame.position);
-    if (!body->dense() && !enter_sparse_frame(frame, native)) return damaged_record(frame.position);
-    rest = body->records();
-    if (next > frame_base_) {
-      frame_index_ = body->first_from(next);
-      if (frame_index_ == frame_count_) return false;  // none is left from there on
-      const auto from = body->from(frame_index_);
-      if (!from) return damaged_record(frame.position);
-      rest = *from;
-    }
-  }
-  frame_position_ = frame.position;
-  in_frame_ = true;
-  return true;
-}
-
-// Enters a frame that lacks records for some of its offsets; false if it is damaged. It is parsed a
-// second time here, so that for all other frames what was parsed need not be stored in the Reader,
-// but stays in registers.
-bool Reader::Impl::enter_sparse_frame(const Frame& frame, const NativeBody& native) {
-  const auto records = FrameRecords::parse(frame, native);
-  if (!records) return false;  // the mapped bytes have changed
-  if (frame.count > 0 && records->offset_of(frame.count - 1) >= expected_) return false;
-  sparse_ = records;
-  return true;
-}
-
-void Reader::Impl::take_header(const FrameHeader& header) noexcept {
-  frame_base_ = header.base_offset;
-  frame_index_ = 0;
-  frame_check_ = header.body_check;
-  sliced_ = false;
-  sparse_.reset();
-  frame_position_ = position_;
-  record.epoch = {header.epoch};
-  record.append_time = Timestamp(std::chrono::milliseconds(header.append_time_ms));
-  base_time_ms_ = header.append_time_ms;
-}
-
-// The frame was good when it was begun; since then its medium may have failed, or the file been cut
-// short.
-Result<void> Reader::Impl::check_medium() const {
-  if (!file_->mapping->faulted()) return {};
-  return Error(
-      std::make_error_code(std::errc::io_error),
-      file_->name + ": the file could not be read; check the disk, then run `varve verify`");
-}
-
-// Takes the next record of the frame. False if there is none left in it.
-Result<bool> Reader::Impl::take_record() {
-  if (frame_index_ == frame_count_) {
-    VARVE_TRY(check_medium());
-    if (growing_) {
-      VARVE_TRY(grow());
-    } else if (sliced_) {
-      rewind_frame();
-    } else {
-      in_frame_ = false;
-    }
-    return false;
-  }
-  const std::uint64_t offset =
-      sparse_ ? sparse_->offset_of(frame_index_) : frame_base_ + frame_index_;
-  if (offset >= visible_) {  // it comes after offsets without records: is it to be seen, too?
-    next = std::max(next, visible_);
-    return false;
-  }
-  if (!decode_record(rest, base_time_ms_, record)) {
-    in_frame_ = false;
-    return damaged_record(frame_position_);
-  }
-  VARVE_TRY(check_medium());
-  record.offset = {offset};
-  ++frame_index_;
-  return true;
-}
-
-// ---- damage ------------------------------------------------------------------------------------
-
-// Tells of lost offsets and moves after them.
-Error Reader::Impl::lose(std::string text, std::uint64_t first, std::uint64_t resume_offset) {
-  const std::string consequence =
-      "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) +
-      (core_->replicated ? ") are unreadable on this replica until another one supplies them"
-                         : ") are lost");
-  const Error lost = detail::make_error(Errc::corrupt, std::move(text) + consequence,
-                                        {.consequence_bytes = consequence.size()});
-  Error error =
-      detail::advised(detail::with_damage(lost, {{first}, {resume_offset}}),
-                      core_->replicated ? "" : "; restore a backup or run `varve salvage`",
-                      detail::Advice::restore);
-  core_->damaged_end.store(first + 1, std::memory_order_relaxed);
-  next = std::max(next, resume_offset);
-  return error;
-}
-
-Error Reader::Impl::lose(Position begin, Position end, std::uint64_t resume_offset,
-                         const char* what) {
-  std::string text = file_->name + " at " + std::to_string(begin.value) + ": " + what;
-  if (end > begin) text += ", " + std::to_string(end - begin) + " bytes unreadable";
-  return lose(std::move(text), std::max(next, expected_), resume_offset);
-}
-
-// next is in the log, but in none of its segments.
-Error Reader::Impl::lose_missing() {
-  const SegmentTable& sealed = list_->sealed;
-  const std::size_t before =
-      sealed.count_before([&](const SegmentMeta& meta) { return meta.base_offset <= next; });
-  if (before < sealed.size()) {
-    const SegmentMeta after = sealed[before];
-    return lose(after.name() + ": records before it are missing", next, after.base_offset);
-  }
-  if (list_->active && list_->active->base_offset > next)
-    return lose(list_->active->file->name + ": records before it are missing", next,
-                list_->active->base_offset);
-  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
-  if (next >= start && next < visible_) {
-    const Offset base{sealed.empty() ? start : sealed[sealed.size() - 1].end_offset};
-    return lose(segment_name(base) + ": it is missing, or cannot be read", next, visible_);
-  }
-  return out_of_range();
-}
-
-Error Reader::Impl::damaged_record(Position frame) {
-  if (auto medium = check_medium(); !medium) return medium.error();
-  const std::uint64_t first = sparse_ && frame_index_ < frame_count_
-                                  ? sparse_->offset_of(frame_index_)
-                                  : frame_base_ + frame_index_;
-  return lose(
-      file_->name + " at " + std::to_string(frame.value) + ": a record in the frame is malformed",
-      first, expected_);
-}
-
-// Finds what comes after a frame that is not what it should be.
-Result<bool> Reader::Impl::pass_damage(const Frame& frame) {
-  const std::uint64_t known_end = in_active_ ? visible_ : end_offset_;
-  Position resume = end_position_;
-  std::uint64_t resume_offset = known_end;
-  if (frame.header_valid && frame.header.base_offset == expected_) {  // the body alone is damaged
-    resume = frame.end();
-    resume_offset = frame.end_offset();
-  } else {
-    // A good frame that begins later is itself what comes next.
-    const bool later = frame.good() && frame.header.base_offset > expected_;
-    const Position from = later ? position_ : position_ + frame_alignment;
-    VARVE_TRY_ASSIGN(const auto found, frames_->probe(from, end_position_));
-    if (found && found->header.base_offset >= expected_ && found->header.base_offset <= known_end) {
-      resume = found->position;
-      resume_offset = found->header.base_offset;
-    }
-  }
-  const Position begin = position_;
-  const bool wanted = resume_offset > next;
-  std::optional<Error> loss;
-  const char* what =
-      frame.state == FrameState::blank ? "zeros where a frame should be" : frame.what;
-  if (wanted) loss = lose(begin, resume, resume_offset, what);
-  position_ = resume;
-  expected_ = resume_offset;
-  if (resume == end_position_) leave_segment();
-  if (loss) return *std::move(loss);
+// Updates what is visible, and the list of segments with it. Returns whether next() can be read.
+Result<bool> Reader::Impl::see() {
+  Result<void> refreshed;
+  if (core_->refresher) refreshed = core_->refresher->refresh();
+  const std::uint64_t committed = core_->marks.committed.load(std::memory_order_acquire);
+  // The list after the mark: it then holds the segment of every offset below the mark.
+  const std::uint64_t end = core_->visible_end(options_.visible);
+  // The segment may be sealed now, or a new leader may have truncated it.
+  if (update_list() && (cursor_.segment().is_growing() || core_->replicated)) cursor_.leave();
+  const bool sees_uncommitted = options_.visible == Visible::appended && core_->replicated;
+  cursor_.set_limit(options_.until ? std::min(end, options_.until->value) : end,
+                    sees_uncommitted ? committed : ~std::uint64_t{0});
+  if (!cursor_.at_limit()) return true;
+  if (!refreshed) return refreshed.error();  // only now: what is known is readable all the same
+  if (next() > core_->marks.end.load(std::memory_order_acquire) && !at_until())
+    return out_of_range();
   return false;
 }
 
-// ---- the cursor --------------------------------------------------------------------------------
+Result<bool> Reader::Impl::is_readable() {
+  VARVE_TRY(check_truncations());
+  // The current segment stays readable after the log has deleted it.
+  if (cursor_.positioned() && !cursor_.at_limit()) return true;
+  VARVE_TRY_ASSIGN(const bool visible, see());
+  if (is_before_start()) return out_of_range();
+  return visible;
+}
 
-Result<bool> Reader::Impl::step() {
-  if (stop != 0) {  // take() has gone on since
-    frame_index_ = static_cast<std::uint32_t>(next - frame_base_);
-    stop = 0;
+// Discards what is cached about the log after its suffix was truncated. Returns where that was.
+std::uint64_t Reader::Impl::acknowledge_truncations() noexcept {
+  cursor_.invalidate();
+  return core_->truncations.lowest_since(cursor_.frame().truncations_seen);
+}
+
+// Fails if the reader is past a truncation, because the next records would not continue those that
+// it has returned.
+Result<void> Reader::Impl::check_truncations() {
+  if (truncated()) {
+    const std::uint64_t end = acknowledge_truncations();
+    if (end < next()) truncated_at_ = std::min(end, truncated_at_.value_or(end));
+    if (reading_ && !truncated_at_) reading_->move_to(truncations_seen());
   }
+  if (!truncated_at_) return {};
+  return Error(Errc::offset_out_of_range,
+               "the log was truncated at offset " + std::to_string(*truncated_at_) +
+                   " while the reader was at " + std::to_string(next()) + "; seek to continue");
+}
+
+bool Reader::Impl::is_before_start() const noexcept {
+  return next() < core_->marks.start.load(std::memory_order_acquire);
+}
+
+Error Reader::Impl::out_of_range() const {
+  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
+  const std::uint64_t end = core_->marks.end.load(std::memory_order_acquire);
+  return range_error("offset " + std::to_string(next()) + " is not in [" + std::to_string(start) +
+                         ", " + std::to_string(end) + "); seek to an offset that the log holds",
+                     {{start}, {end}});
+}
+
+Result<void> Reader::Impl::enter_segment() {
+  if (is_before_start()) return out_of_range();
+  if (!cursor_.can_seek(version_)) VARVE_TRY(open_segment());
+  cursor_.seek();
+  return {};
+}
+
+Result<void> Reader::Impl::open_segment() {
+  // The list may now end below the limit, where a writer is at work. read() retries.
+  if (truncated()) return Errc::offset_out_of_range;
+  cursor_.close();
+  if (list_->active && next() >= list_->active->segment.meta().base_offset)
+    return cursor_.open(Segment(list_->active->segment), version_);
+  const std::optional<SegmentMeta> meta = recent_.find(*list_, version_, next());
+  if (!meta) return lose_missing();
+  auto opened = core_->segments.open(*meta);
+  if (opened) return cursor_.open(*std::move(opened), version_);
+
+  // The segment may have been replaced or deleted since the list was taken.
+  const Error error = missing_is_damage(opened.error(), meta->name());
+  if (error == Errc::corrupt) VARVE_TRY(look_again(*core_));
+  const bool renewed = error == Errc::corrupt && update_list();
+  if (is_before_start()) return out_of_range();
+  if (renewed) return open_segment();
+  return error == Errc::corrupt ? lose(error.context(), {{next()}, {meta->end_offset}}) : error;
+}
+
+// Adds to a description of damage what it means for this log, and moves past the offsets.
+Error Reader::Impl::lose(const std::string& text, OffsetRange offsets) {
+  const std::string consequence =
+      "; offsets [" + std::to_string(offsets.begin.value) + ", " +
+      std::to_string(offsets.end.value) +
+      (core_->replicated ? ") are unreadable on this replica until another one supplies them"
+                         : ") are lost");
+  const Error lost =
+      make_error(Errc::corrupt, text + consequence, {.consequence_bytes = consequence.size()});
+  core_->damaged_end.store(offsets.begin.value + 1, std::memory_order_relaxed);
+  cursor_.frame().next = std::max(next(), offsets.end.value);
+  return advised(with_damage(lost, offsets),
+                 core_->replicated ? "" : "; restore a backup or run `varve salvage`",
+                 Advice::restore);
+}
+
+// No segment holds next().
+Error Reader::Impl::lose_missing() {
+  const SegmentTable& sealed = list_->sealed;
+  const std::size_t before =
+      sealed.count_before([&](const SegmentMeta& meta) { return meta.base_offset <= next(); });
+  if (before < sealed.size() || list_->active) {
+    const SegmentMeta after =
+        before < sealed.size() ? sealed[before] : list_->active->segment.meta();
+    return lose(after.name() + ": records before it are missing", {{next()}, {after.base_offset}});
+  }
+  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
+  if (next() < start || cursor_.at_limit()) return out_of_range();
+  const Offset base{sealed.empty() ? start : sealed.back().end_offset};
+  return lose(segment_name(base) + ": it is missing, or cannot be read",
+              {{next()}, {cursor_.limit()}});
+}
+
+template <class Advance>
+auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
   for (;;) {
-    if (next >= visible_) {
-      if (in_frame_) VARVE_TRY(check_medium());  // under the records that were handed out last
+    auto moved = advance();
+    if (!moved.has_value()) {
+      const auto& lost = facts_of(moved.error()).damaged;
+      return lost ? lose(moved.error().context(), *lost) : moved.error();
+    }
+    if (*moved) return moved;
+    if (cursor_.at_limit()) {
+      VARVE_TRY(cursor_.check_frame());
       VARVE_TRY_ASSIGN(const bool more, see());
-      if (!more) return false;
+      if (!more) return moved;
     }
-    if (in_frame_) {
-      VARVE_TRY_ASSIGN(const bool taken, take_record());
-      if (!taken) continue;
-      if (record.offset.value < next) continue;  // before what was asked for
-      next = record.offset.value + 1;
-      // take() counts offsets, so that it serves frames with a record for each only, and leaves all
-      // but key and value as they are.
-      const bool plain =
-          record.headers.empty() && record.timestamp.time_since_epoch().count() == base_time_ms_;
-      stop = sparse_ || !plain ? 0 : std::min(frame_base_ + frame_count_, visible_);
-      return true;
-    }
-    if (!in_segment_) VARVE_TRY(enter_segment());
-    VARVE_TRY(slice_records_ != 0 ? enter_frame_near() : enter_frame());
+    if (!cursor_.positioned()) VARVE_TRY(enter_segment());
   }
 }
 
+// Starts again from the same offset if the suffix was truncated meanwhile.
+template <class Advance>
+auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
+  for (const std::uint64_t from = next();; cursor_.frame().next = from) {
+    if (truncated() || truncated_at_) VARVE_TRY(check_truncations());
+    auto moved = read_once(advance);
+    if (!truncated()) return moved;
+  }
+}
+
+void Reader::Impl::set_error(const Error& error) {
+  error_ = in_log(*core_->storage, error);
+  // A mapping that has faulted stays unreadable, but the next call may succeed with a new one.
+  if (cursor_.segment().file() && cursor_.segment().faulted()) cursor_.invalidate();
+}
+
+bool Reader::Impl::are_kept_current(const Reader& reader) noexcept {
+  const Impl& self = *reader.impl_;
+  return !self.core_->closed.load() && std::ranges::none_of(self.kept_files_, [](const auto& file) {
+    return file->mapping->faulted();
+  });
+}
+
+bool detail::are_kept_batches_current(const Reader& reader) noexcept {
+  return has_current_batches(reader);
+}
+
 Reader::Reader(std::unique_ptr<Impl> impl) noexcept
-    : impl_(std::move(impl)), cursor_(impl_.get()) {}
+    : impl_(std::move(impl)), cursor_(&impl_->cursor_.frame()) {}
 Reader::Reader(Reader&& other) noexcept
     : impl_(std::move(other.impl_)), cursor_(std::exchange(other.cursor_, nullptr)) {}
 Reader& Reader::operator=(Reader&& other) noexcept {
@@ -570,29 +260,58 @@ Reader& Reader::operator=(Reader&& other) noexcept {
 Reader::~Reader() = default;
 
 bool Reader::go_on() {
-  WayBack back{*this, next_offset()};
-  auto moved = impl_->without_truncation([&] { return impl_->step(); });
+  Impl& reader = *impl_;
+  SeekBackOnThrow back{*this, next_offset()};
+  const auto moved = reader.read([&] { return reader.cursor_.advance(); });
   if (moved.has_value()) {
-    impl_->error_.reset();
-    if (!*moved && impl_->name_) impl_->release_segment();
+    reader.error_.reset();
+    if (!*moved && reader.name_) reader.release_segment();
   } else {
-    impl_->error_ = in_log(*impl_->core_->storage, moved.error());
-    if (impl_->name_) impl_->note_damage(back.to);
-    impl_->leave_faulted();
+    reader.set_error(moved.error());
+    if (reader.name_) reader.note_damage(back.to);
   }
-  back.answered = true;
+  back.returned = true;
   return moved.has_value() && *moved;
 }
 
 Result<std::optional<RecordView>> Reader::next() & {
   const Offset from = next_offset();
-  if (advance()) return std::optional<RecordView>(impl_->record);
+  if (advance()) return std::optional<RecordView>(record());
   if (!impl_->error_) return std::optional<RecordView>();
-  WayBack back{*this, from};
+  SeekBackOnThrow back{*this, from};
   Result<std::optional<RecordView>> lost = *impl_->error_;
   impl_->note_reported();
-  back.answered = true;
+  back.returned = true;
   return lost;
+}
+
+Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
+  Impl& reader = *impl_;
+  SeekBackOnThrow back{*this, next_offset()};
+  auto batch = reader.read([&] { return reader.cursor_.advance_batch(verbatim); });
+  if (batch.has_value()) {
+    reader.error_.reset();
+    if (!*batch && reader.name_) reader.release_segment();
+  } else {
+    reader.set_error(batch.error());
+    batch = *reader.error_;
+  }
+  back.returned = true;
+  return batch;
+}
+
+// The batch is in the mapping or in a buffer of the cursor.
+void Reader::keep_batch() {
+  const auto& file = impl_->cursor_.segment().file();
+  auto& kept = impl_->kept_files_;
+  if (kept.empty() || kept.back() != file) kept.push_back(file);
+  impl_->cursor_.frame().keep_encoded();
+}
+
+// An append never spans two frames, and becomes visible as a whole.
+bool Reader::at_batch_end() const noexcept {
+  const SegmentCursor& cursor = impl_->cursor_;
+  return (impl_->next() == cursor.limit() && !impl_->at_until()) || cursor.frame().at_end();
 }
 
 Result<void> Reader::status() const {
@@ -602,32 +321,29 @@ Result<void> Reader::status() const {
 }
 
 void Reader::seek(Offset offset) noexcept {
-  if (impl_->truncated()) impl_->forget_truncated();
-  impl_->truncated_at_.reset();
-  if (impl_->reading_) impl_->reading_->move_to(impl_->truncations_seen);
-  impl_->next = offset.value;
-  impl_->stop = 0;
-  impl_->slice_records_ = 1;
-  impl_->verbatim_.reset();  // if next_batch() threw
-  if (impl_->error_) impl_->error_.reset();
-  impl_->leave_segment();
+  Impl& reader = *impl_;
+  if (reader.truncated()) reader.acknowledge_truncations();
+  reader.truncated_at_.reset();
+  if (reader.reading_) reader.reading_->move_to(reader.truncations_seen());
+  reader.error_.reset();
+  reader.cursor_.move_to(offset.value);
 }
 
-Offset Reader::next_offset() const noexcept { return {impl_->next}; }
+Offset Reader::next_offset() const noexcept { return {impl_->next()}; }
 
 Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   Impl& reader = *impl_;
-  // After damage there may be more. All else still comes next.
+  // The reader has moved past damage. Any other error would repeat.
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
-  if (reader.options_.until && reader.next >= reader.options_.until->value) return false;
-  const auto there = reader.look();
-  if (!there.has_value()) return in_log(*reader.core_->storage, there.error());
-  if (*there) return true;
+  if (reader.at_until()) return false;
+  const auto ready = reader.is_readable();
+  if (!ready.has_value()) return in_log(*reader.core_->storage, ready.error());
+  if (*ready) return true;
   if (reader.name_) reader.release_segment();
   const Deadline deadline = deadline_after(timeout);
   for (;;) {
-    auto readable = wait_readable(*reader.core_, reader.next, reader.options_.visible,
-                                  reader.truncations_seen, deadline);
+    auto readable = wait_readable(*reader.core_, reader.next(), reader.options_.visible,
+                                  reader.truncations_seen(), deadline);
     if (!reader.truncated()) return readable;
     VARVE_TRY(reader.check_truncations());
   }

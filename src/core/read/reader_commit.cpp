@@ -12,14 +12,11 @@ namespace varve::inline v0 {
 // A deleted segment takes disk space for as long as it is mapped. A reader that has caught up waits
 // for the append that needs this space.
 void Reader::Impl::release_segment() noexcept {
-  if (in_frame_ && file_->mapping->faulted()) return;  // the next read or commit reports that
-  leave_segment();
-  stop = visible_ = 0;
-  version_ = ~std::uint64_t{0};
-  frames_.reset();
-  source_.reset();
-  index_ = {};
-  file_.reset();
+  // The next read or commit reports a fault.
+  if (cursor_.frame().entered() && cursor_.segment().faulted()) return;
+  cursor_.invalidate();
+  cursor_.close();
+  version_ = no_version;
   list_.reset();
 }
 
@@ -41,18 +38,18 @@ Result<void> Reader::Impl::commit(Offset offset) {
     return Error(Errc::invalid_argument,
                  "only a named reader can commit; open it with Log::open_reader");
   if (name_->process != detail::process_generation() || core_->closed.load()) return Errc::closed;
-  if (offset.value > next)
+  if (offset.value > next())
     return Error(Errc::invalid_argument, "cannot commit offset " + std::to_string(offset.value) +
-                                             ": the reader is only at " + std::to_string(next));
+                                             ": the reader is only at " + std::to_string(next()));
   if (name_->unreported && offset.value > name_->unreported_at)
     return *std::exchange(name_->unreported, std::nullopt);
   // The records that were handed out last may have read as zeros.
-  if (const auto medium = in_frame_ ? check_medium() : Result<void>(); !medium)
+  if (const auto medium = cursor_.check_frame(); !medium)
     return detail::in_log(*core_->storage, medium.error());
   // The epoch first. A truncation that it includes lowers the offset here, and a later one lowers
   // the stored position.
   const Epoch epoch = core_->known_epoch();
-  std::uint64_t seen = truncations_seen;
+  std::uint64_t seen = truncations_seen();
   const std::uint64_t kept = std::min(
       {offset.value, core_->truncations.lowest_since(seen), truncated_at_.value_or(offset.value)});
   auto stored = name_->position->store({kept}, epoch);

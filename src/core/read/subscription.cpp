@@ -276,7 +276,7 @@ Result<Subscription::Impl::Step> Subscription::Impl::wait() {
   Deadline deadline;
   if (pin_ && core_->options.retention.pin_age.count() > 0) deadline = renewed_ + renew_every_;
   if (auto seen = wait_readable(*core_, reader_.next_offset().value, options_.visible,
-                                cursor().truncations_seen, deadline, &stopping_);
+                                cursor().truncations_seen(), deadline, &stopping_);
       !seen.has_value())
     VARVE_TRY(meet(seen.error()));
   dense_ = steady_clock::now() - begin < linger;

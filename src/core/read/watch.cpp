@@ -65,10 +65,10 @@ Result<Watch> start_watch(const std::shared_ptr<LogCore>& core, WatchRequest req
 Result<Watch> Reader::watch(WatchHandler ready) const {
   const Impl& reader = *impl_;
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
-  if (reader.options_.until && reader.next >= reader.options_.until->value)
+  if (reader.at_until())
     return Error(Errc::offset_out_of_range, "the reader has reached ReadOptions::until");
-  return detail::start_watch(reader.core_, {reader.next, reader.options_.visible,
-                                            reader.truncations_seen, std::move(ready)});
+  return detail::start_watch(reader.core_, {reader.next(), reader.options_.visible,
+                                            reader.truncations_seen(), std::move(ready)});
 }
 
 }  // namespace varve::inline v0

@@ -19,7 +19,7 @@ TEST_CASE("follower: what it maps can be read as far as the segment may grow", "
   LogCore core(storage, recovered.manifest.log, options);
   Follower follower(core);
   REQUIRE(follower.adopt(std::move(recovered)));
-  const SegmentFile& active = *core.current.list()->active->file;
+  const SegmentFile& active = *core.current.list()->active->segment.file();
   REQUIRE(active.mapping->size() == options.segment_bytes);
   REQUIRE(active.populated);
   CHECK(active.populated->size() * PopulatedBlocks::block_bytes >= active.mapping->size());

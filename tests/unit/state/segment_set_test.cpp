@@ -43,17 +43,17 @@ TEST_CASE("segment set: a list finds the segment that holds an offset", "[segmen
 }
 
 TEST_CASE("segment set: a draft is seen when it is published, and not before", "[segment_set]") {
-  SegmentCache set(make_memory_storage(), {1, 2}, 1024);
-  const std::uint64_t before = set.version();
+  CurrentVersion set;
+  const std::uint64_t before = set.list_number();
   const auto old = set.list();
   {
     auto draft = set.draft();
     draft.list->sealed.push_back(meta_of(1, 0, 5));
     CHECK(set.list()->sealed.empty());
-    CHECK(set.version() == before);
+    CHECK(set.list_number() == before);
     set.publish(std::move(draft));
   }
-  CHECK(set.version() > before);
+  CHECK(set.list_number() > before);
   CHECK(set.list()->sealed.size() == 1);
   CHECK(old->sealed.empty());  // whoever holds the old list keeps it
   auto next = set.draft();     // and the lock is free again
@@ -63,6 +63,7 @@ TEST_CASE("segment set: a draft is seen when it is published, and not before", "
 struct OpenedSet {
   std::shared_ptr<FaultyStorage> storage;
   Manifest manifest;
+  CurrentVersion current;
   std::unique_ptr<SegmentCache> set;
 
   explicit OpenedSet(const test::Files& files = test::make_closed_log({.durable = 700})) {
@@ -71,10 +72,10 @@ struct OpenedSet {
     REQUIRE(loaded.has_value());
     manifest = **loaded;
     REQUIRE(manifest.segments.size() >= 3);
-    set = std::make_unique<SegmentCache>(storage, manifest.log, 1024);
+    set = std::make_unique<SegmentCache>(current, storage, manifest.log, 1024);
     auto list = std::make_shared<SegmentList>();
     list->sealed = SegmentTable(manifest.segments);
-    set->publish(std::move(list));
+    current.publish(std::move(list));
   }
 };
 
@@ -111,16 +112,16 @@ TEST_CASE("segment set: opened segments are kept open, with their indexes", "[se
 }
 
 TEST_CASE("segment set: what is listed no more is not kept open", "[segment_set]") {
-  const OpenedSet bench;
+  OpenedSet bench;
   const SegmentMeta meta = bench.manifest.segments[0];
-  const auto list = std::make_shared<SegmentList>(*bench.set->list());
+  const auto list = std::make_shared<SegmentList>(*bench.current.list());
   SegmentMeta now = meta;
   SECTION("it was replaced") { now.id += 100; }
   SECTION("it ends elsewhere") { now.end_position += 8; }
   std::vector<SegmentMeta> sealed = list->sealed.all();
   sealed[0] = now;
   list->sealed = SegmentTable(sealed);
-  bench.set->publish(list);
+  bench.current.publish(list);
   const auto first = bench.set->open(meta);  // by an older list
   const auto second = bench.set->open(meta);
   REQUIRE(first);
@@ -133,8 +134,7 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   const OpenedSet bench(test::make_closed_log({.durable = 2000}));
   const std::vector<SegmentMeta>& segments = bench.manifest.segments;
   REQUIRE(segments.size() > 7);
-  SegmentCache set(bench.storage, bench.manifest.log, 1024, Access::read_only);
-  set.publish(std::make_shared<SegmentList>(*bench.set->list()));
+  SegmentCache set(bench.current, bench.storage, bench.manifest.log, 1024, Access::read_only);
   int watches = 0;
   set.on_many([&] { return ++watches > 0; });
   std::vector<std::weak_ptr<const SegmentFile>> files;

@@ -68,11 +68,12 @@ class KeyScan {
       const SegmentFrames frames = segment->frames();
       VARVE_TRY(add_frames(frames.walk(), *segment->file(), meta.end_offset));
     }
-    if (!list.active || list.active->base_offset >= end) return {};
-    const SegmentFile& file = *list.active->file;
+    if (!list.active || list.active->segment.meta().base_offset >= end) return {};
+    const SegmentFile& file = *list.active->segment.file();
     VARVE_TRY_ASSIGN(const std::uint64_t size, file.file->size());
-    MappedSource source(*file.mapping, {std::min<std::uint64_t>(size, file.mapping->size())},
-                        nullptr, file.name);
+    MappedSource source;
+    list.active->segment.attach(source);
+    source.set_limit(std::min(Position{size}, list.active->segment.end()));
     SegmentWalk walk(FrameReader(source, file.header.salt), {});
     VARVE_TRY_ASSIGN(const Frame first, walk.frames().read({segment_header_bytes}));
     if (first.good()) walk.resume_at(first);

@@ -1,5 +1,5 @@
 // Segment: the frames of a range of offsets in one file, with their Index and metadata.
-// SegmentWriter is its append side.
+// SegmentWriter is its append side, and SegmentCursor reads its records.
 #pragma once
 
 #include <cstdint>
@@ -40,13 +40,25 @@ class SegmentFrames {
   SegmentState start_;
 };
 
-// A segment for reading, up to the end that its metadata gives. Copies share the mapping, which
-// stays readable after the log has deleted the file. Thread-safe.
+// A segment for reading, up to the end that its metadata gives or with a growing end. Copies share
+// the mapping, which stays readable after the log has deleted the file. Thread-safe.
 class Segment {
  public:
+  Segment() = default;  // has no file
+
   // `file` is mapped at least up to the end of `meta`.
   Segment(const SegmentMeta& meta, std::shared_ptr<const SegmentFile> file, Index index = {})
       : meta_(meta), file_(std::move(file)), index_(std::move(index)) {}
+
+  // The active segment. `file` is mapped as far as it may grow. Of meta(), only the id and the base
+  // offset are known, and the end offset is offset_max.
+  static Segment growing(std::shared_ptr<const SegmentFile> file, Index index,
+                         std::uint64_t base_offset) noexcept {
+    const SegmentMeta meta{file->header.id, base_offset, offset_max.value};
+    Segment segment(meta, std::move(file), std::move(index));
+    segment.growing_ = true;
+    return segment;
+  }
 
   // Maps a sealed segment of `log` with its index, and keeps no descriptor. A missing or damaged
   // index is rebuilt in memory, with an entry every `index_interval` bytes. Errors: Errc::corrupt
@@ -73,22 +85,36 @@ class Segment {
   const std::shared_ptr<const SegmentFile>& file() const noexcept { return file_; }
   const Index& index() const noexcept { return index_; }
 
-  // Both, without the atomic operations of a copy.
-  std::pair<std::shared_ptr<const SegmentFile>, Index> take_parts() && noexcept {
-    return {std::move(file_), std::move(index_)};
+  bool is_growing() const noexcept { return growing_; }
+  bool faulted() const noexcept { return file_->mapping->faulted(); }
+
+  // No frame reaches beyond this position.
+  Position end() const noexcept { return {growing_ ? file_->mapping->size() : meta_.end_position}; }
+
+  // Releases the file and the index.
+  void reset() noexcept {
+    file_.reset();
+    index_ = {};
+  }
+
+  // Makes `source` read the bytes up to end(). For a growing segment, the caller then lowers its
+  // limit to the file's size.
+  void attach(MappedSource& source) const {
+    source.assign(*file_->mapping, end(), growing_ ? nullptr : file_->populated.get(), file_->name);
   }
 
   // See Index::find. The result is a hint: verify the frame that it points to.
   std::optional<IndexEntry> find(Offset offset) const { return index_.find(offset); }
   std::optional<IndexEntry> find(Timestamp time) const { return index_.find(time); }
 
+  // Not for a growing segment.
   SegmentFrames frames() const { return {*file_, {meta_.end_position}, meta_.start()}; }
 
  private:
   // Indexes the frames up to the first damage. Readers find the later ones by walking.
   Result<void> rebuild_index(std::uint32_t interval) {
     auto rebuilt = std::make_shared<GrowingIndex>(interval);
-    MappedSource source = file_->source({meta_.end_position});
+    MappedSource source = file_->source(end());
     ScanOptions options;
     options.stop = meta_.end_position;
     options.index = rebuilt.get();
@@ -100,6 +126,7 @@ class Segment {
   SegmentMeta meta_;
   std::shared_ptr<const SegmentFile> file_;
   Index index_;
+  bool growing_ = false;
 };
 
 }  // namespace varve::inline v0::detail

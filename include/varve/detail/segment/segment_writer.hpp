@@ -12,7 +12,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/control_frame.hpp"
-#include "varve/detail/segment/segment_file.hpp"
+#include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_space.hpp"
 #include "varve/detail/store/store.hpp"
 
@@ -115,6 +115,9 @@ class SegmentWriter {
   bool open_frame_empty() const noexcept { return store_.open_count() == 0; }
   std::int64_t newest_ms() const noexcept { return newest_ms_.load(std::memory_order_relaxed); }
   const std::shared_ptr<GrowingIndex>& index() const noexcept { return index_; }
+
+  // The same segment for readers.
+  Segment segment() const noexcept { return Segment::growing(file_, Index(index_), base_offset_); }
 
   // Where the last frame ended when another was opened: position(), for those without the lock.
   std::uint64_t frames_end() const noexcept { return frames_end_.load(std::memory_order_relaxed); }

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "varve/detail/segment/segment_meta.hpp"
-#include "varve/detail/state/segment_cache.hpp"
+#include "varve/detail/state/segment_list.hpp"
 
 namespace varve::inline v0::detail {
 

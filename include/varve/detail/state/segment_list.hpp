@@ -6,7 +6,6 @@
 #include <memory>
 #include <optional>
 
-#include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment.hpp"
 
@@ -16,10 +15,7 @@ class SegmentWriter;
 
 // The segment at the log's end, which is still growing.
 struct ActiveView {
-  std::shared_ptr<const SegmentFile> file{};
-  std::shared_ptr<const GrowingIndex> index{};
-  std::uint64_t id = 0;
-  std::uint64_t base_offset = 0;
+  Segment segment{};
   std::shared_ptr<const SegmentWriter> writer{};  // null: another process has it
 };
 

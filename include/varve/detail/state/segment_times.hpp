@@ -65,7 +65,7 @@ inline std::optional<std::int64_t> last_append_ms(SegmentCache& segments,
                                                   const ActiveView* active, std::size_t i,
                                                   std::int64_t log_ms) {
   const auto open = [&](std::size_t which) -> std::shared_ptr<const SegmentFile> {
-    if (which == sealed.size()) return active != nullptr ? active->file : nullptr;
+    if (which == sealed.size()) return active != nullptr ? active->segment.file() : nullptr;
     const auto opened = segments.open(sealed[which]);
     return opened ? opened->file() : nullptr;
   };

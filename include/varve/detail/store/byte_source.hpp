@@ -75,11 +75,20 @@ class MappedSource final : public ByteSource {
   MappedSource(StorageMapping& mapping, Position limit, PopulatedBlocks* populated,
                std::string name)
       : mapping_(&mapping), limit_(limit), populated_(populated), name_(std::move(name)) {}
+  MappedSource() = default;  // has no bytes
 
   void set_limit(Position limit) noexcept { limit_ = limit; }
 
-  // Lets the next source reuse the name's memory.
-  std::string take_name() && noexcept { return std::move(name_); }
+  // Switches to another mapping, and reuses the name's memory.
+  void assign(StorageMapping& mapping, Position limit, PopulatedBlocks* populated,
+              const std::string& name) {
+    name_ = name;
+    mapping_ = &mapping;
+    limit_ = limit;
+    populated_ = populated;
+    ready_begin_ = ready_end_ = {};
+    failed_ = false;
+  }
 
   Result<Bytes> at(Position position, std::uint64_t size) override {
     if (position >= limit_) return Bytes{};
@@ -133,9 +142,9 @@ class MappedSource final : public ByteSource {
     return {};
   }
 
-  StorageMapping* mapping_;
-  Position limit_;
-  PopulatedBlocks* populated_;
+  StorageMapping* mapping_ = nullptr;
+  Position limit_{};
+  PopulatedBlocks* populated_ = nullptr;
   std::string name_;
   Position ready_begin_{};
   Position ready_end_{};

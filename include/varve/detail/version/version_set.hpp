@@ -37,7 +37,7 @@ inline bool is_conflict(const Error& error) noexcept {
 }
 
 inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept {
-  return {writer->shared_file(), writer->index(), writer->id(), writer->base_offset(), writer};
+  return {writer->segment(), writer};
 }
 
 // Thread-safe.
