@@ -1,6 +1,7 @@
 #include "varve/log.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <span>
 #include <string>
 #include <utility>
@@ -159,7 +160,9 @@ Result<void> Log::Impl::prepare_snapshot() const {
 
 Result<void> Log::tick() {
   Impl& log = *impl_;
-  if (!log.appender || !log.here() || log.core->closed.load()) return {};
+  if (!log.here() || log.core->closed.load()) return {};
+  log.core->segments.close_idle(std::numeric_limits<std::size_t>::max());
+  if (!log.appender) return {};
   const auto alive = log.in_use.lock();  // a handler may destroy this Log
   if (log.core->options.background == Background::manual) {
     log.callbacks->run();

@@ -47,8 +47,9 @@ struct Log::Impl {
     std::unique_ptr<detail::BackgroundThread::Registration> place{};
   };
   Helper ahead{};     // prepares what appends will need
-  Helper recorder{};  // records and flushes, which waits for the medium; see watch_removals(), too
+  Helper recorder{};  // records and flushes, which waits for the medium
   Helper compactor{};
+  Helper unmapper{};  // closes idle segments, also of a read-only log; see wake_unmapper()
   std::optional<detail::CallbackAppends> callbacks{};
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
@@ -72,7 +73,8 @@ struct Log::Impl {
   void stop_background() noexcept {
     if (appender) appender->on_work(nullptr, nullptr);
     if (core) core->position_listener.set(nullptr);
-    if (core) core->segments.on_many(nullptr);  // which Readers and Pins may keep
+    if (core) core->segments.set_timer(nullptr);  // which Readers and Pins may keep
+    unmapper.place.reset();
     ahead.place.reset();
     recorder.place.reset();
     if (editor) editor->sealer.on_sealed(nullptr);
@@ -214,7 +216,7 @@ struct Log::Impl {
   Result<void> start_background();
   Result<void> start_compactor();
   void open_callbacks();
-  bool watch_removals();
+  bool wake_unmapper();
   Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
   Result<void> try_keys(bool unrelated) const;
   Result<void> check_retirable(std::uint32_t key_id) const;

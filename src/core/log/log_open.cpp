@@ -265,6 +265,7 @@ Result<void> Log::Impl::start_background() {
   if (core->options.background == Background::manual) return {};
   VARVE_TRY_ASSIGN(ahead.thread, BackgroundThread::shared(BackgroundThread::Kind::ahead));
   VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
+  core->segments.set_timer([this] { return wake_unmapper(); });
   // What matters of their errors is told to the observer and to appends.
   ahead.place = add_task(ahead, [this]() -> Deadline {
     if (!guarded([&] { (void)report_failure(maintenance->prepare()); }))
@@ -361,28 +362,28 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
   if (core->options.background == Background::thread)
-    core->segments.on_many([this] { return watch_removals(); });
+    core->segments.set_timer([this] { return wake_unmapper(); });
   return {};
 }
 
-// Has the background close what the writer removes. Most who open a log for reading only read
-// little of it, and need no thread.
-bool Log::Impl::watch_removals() {
+// The timer of the segment cache. It is a task of its own, because maintenance opens segments and
+// would keep them from becoming idle. Most read-only logs read little, and never need the thread.
+bool Log::Impl::wake_unmapper() {
   if (!here()) return false;
   (void)guarded([&] {
-    if (recorder.place) return;
+    if (unmapper.place) return;
     auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
     if (!thread) return;
-    recorder.thread = *std::move(thread);
-    recorder.place = recorder.thread->add([this]() -> Deadline {
+    unmapper.thread = *std::move(thread);
+    unmapper.place = unmapper.thread->add([this]() -> Deadline {
       Deadline next;
-      if (!guarded([&] { next = follower->close_removed(); }))
+      if (!guarded([&] { next = follower ? follower->close_removed() : core->segments.close_idle(); }))
         next = std::chrono::steady_clock::now() + retry_after;
       return next;
     });
   });
-  if (!recorder.place) return false;
-  recorder.place->notify();
+  if (!unmapper.place) return false;
+  unmapper.place->notify();
   return true;
 }
 

@@ -153,12 +153,14 @@ Result<void> Reader::Impl::enter_segment() {
 Result<void> Reader::Impl::open_segment() {
   // The list may now end below the limit, where a writer is at work. read() retries.
   if (truncated()) return Errc::offset_out_of_range;
+  if (const Segment& left = cursor_.segment(); left.file() && next() == left.meta().end_offset)
+    core_->segments.finish_scan(left.meta());
   cursor_.close();
   if (list_->active && next() >= list_->active->segment.meta().base_offset)
     return cursor_.open(Segment(list_->active->segment), version_);
   const std::optional<SegmentMeta> meta = recent_.find(*list_, version_, next());
   if (!meta) return lose_missing();
-  auto opened = core_->segments.open(*meta);
+  auto opened = core_->segments.open(*meta, next());
   if (opened) return cursor_.open(*std::move(opened), version_);
 
   // The segment may have been replaced or deleted since the list was taken.

@@ -8,6 +8,7 @@
 
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
+#include "support/small_log.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/state/segment_cache.hpp"
 #include "varve/faulty_storage.hpp"
@@ -42,28 +43,28 @@ TEST_CASE("segment set: a list finds the segment that holds an offset", "[segmen
   CHECK(!list.find(41));
 }
 
-TEST_CASE("segment set: a draft is seen when it is published, and not before", "[segment_set]") {
-  CurrentVersion set;
+TEST_CASE("segment set: a roll is seen when it is published, and not before", "[segment_set]") {
+  Watermarks marks;
+  CurrentVersion set(marks, nullptr);
   const std::uint64_t before = set.list_number();
   const auto old = set.list();
-  {
-    auto draft = set.draft();
-    draft.list->sealed.push_back(meta_of(1, 0, 5));
-    CHECK(set.list()->sealed.empty());
-    CHECK(set.list_number() == before);
-    set.publish(std::move(draft));
-  }
+  CurrentVersion::Roll roll(set);
+  CHECK(set.list()->sealed.empty());
+  CHECK(set.list_number() == before);
+  roll.publish(RolledSegment{meta_of(1, 0, 5)}, nullptr);
   CHECK(set.list_number() > before);
   CHECK(set.list()->sealed.size() == 1);
+  CHECK(set.rolled_count() == 1);
   CHECK(old->sealed.empty());  // whoever holds the old list keeps it
-  auto next = set.draft();     // and the lock is free again
-  CHECK(next.list->sealed.size() == 1);
 }
 
 struct OpenedSet {
   std::shared_ptr<FaultyStorage> storage;
   Manifest manifest;
-  CurrentVersion current;
+  Watermarks marks;
+  CurrentVersion current{marks, nullptr};
+  std::shared_ptr<test::SettableEnvironment> clock = std::make_shared<test::SettableEnvironment>();
+  Options options;
   std::unique_ptr<SegmentCache> set;
 
   explicit OpenedSet(const test::Files& files = test::make_closed_log({.durable = 700})) {
@@ -72,10 +73,12 @@ struct OpenedSet {
     REQUIRE(loaded.has_value());
     manifest = **loaded;
     REQUIRE(manifest.segments.size() >= 3);
-    set = std::make_unique<SegmentCache>(current, storage, manifest.log, 1024);
+    options.index_interval_bytes = 1024;
+    options.environment = clock;
+    set = std::make_unique<SegmentCache>(current, storage, manifest.log, options);
     auto list = std::make_shared<SegmentList>();
     list->sealed = SegmentTable(manifest.segments);
-    current.publish(std::move(list));
+    current.publish(nullptr, std::make_shared<LogVersion>(LogVersion{.segments = std::move(list)}));
   }
 };
 
@@ -121,7 +124,7 @@ TEST_CASE("segment set: what is listed no more is not kept open", "[segment_set]
   std::vector<SegmentMeta> sealed = list->sealed.all();
   sealed[0] = now;
   list->sealed = SegmentTable(sealed);
-  bench.current.publish(list);
+  bench.current.publish(nullptr, std::make_shared<LogVersion>(LogVersion{.segments = list}));
   const auto first = bench.set->open(meta);  // by an older list
   const auto second = bench.set->open(meta);
   REQUIRE(first);
@@ -134,9 +137,11 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   const OpenedSet bench(test::make_closed_log({.durable = 2000}));
   const std::vector<SegmentMeta>& segments = bench.manifest.segments;
   REQUIRE(segments.size() > 7);
-  SegmentCache set(bench.current, bench.storage, bench.manifest.log, 1024, Access::read_only);
+  Options options;
+  options.access = Access::read_only;
+  SegmentCache set(bench.current, bench.storage, bench.manifest.log, options);
   int watches = 0;
-  set.on_many([&] { return ++watches > 0; });
+  set.set_timer([&] { return ++watches > 0; });
   std::vector<std::weak_ptr<const SegmentFile>> files;
   for (std::size_t i = 0; i < 7; ++i) files.emplace_back(set.open(segments[i]).value().file());
   const auto open = [&] {
@@ -149,10 +154,39 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   CHECK(open() == 7);
   CHECK(set.close_removed([&](std::uint64_t id) { return id != segments[1].id; }));
   CHECK(open() == 5);
-  CHECK(!set.close_removed([&](std::uint64_t id) { return id != segments[2].id; }));
+  CHECK(set.close_removed([&](std::uint64_t id) { return id != segments[2].id; }));
   CHECK(open() == 4);
-  set.on_many(nullptr);
+  set.set_timer(nullptr);
   CHECK(open() == 0);
+}
+
+TEST_CASE("segment set: the timer runs only while a segment is mapped", "[segment_set]") {
+  const OpenedSet bench;
+  SegmentCache& cache = *bench.set;
+  const std::vector<SegmentMeta>& segments = bench.manifest.segments;
+  int starts = 0;
+  cache.set_timer([&] { return ++starts > 0; });
+  CHECK(!cache.close_idle());
+  const std::weak_ptr<const SegmentFile> idle = cache.open(segments[0]).value().file();
+  const std::weak_ptr<const SegmentFile> used = cache.open(segments[1]).value().file();
+  std::int64_t now_ms = 1'000'000;
+  const auto after = [&](std::int64_t ms) {
+    bench.clock->set(now_ms += ms);
+    return cache.close_idle().has_value();
+  };
+  const std::int64_t period = SegmentCache::idle_period.count();
+  CHECK(after(0));
+  CHECK(after(period - 1));
+  CHECK(!idle.expired());
+  REQUIRE(cache.open(segments[1]));
+  CHECK(after(1));
+  CHECK(idle.expired());
+  CHECK(!used.expired());
+  CHECK(!after(GENERATE_COPY(period, -period)));  // a clock that is set back does not keep it
+  CHECK(used.expired());
+  CHECK(starts == 1);
+  REQUIRE(cache.open(segments[0]));
+  CHECK(starts == 2);
 }
 
 TEST_CASE("segment set: without its index a segment finds things all the same", "[segment_set]") {

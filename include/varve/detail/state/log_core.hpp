@@ -59,7 +59,7 @@ struct LogCore {
         options(std::move(opened_with)),
         policies(options),
         events(options.logger.get(), storage->describe()),
-        segments(current, std::move(backend), id, options.index_interval_bytes, options.access) {
+        segments(current, std::move(backend), id, options) {
     if (options.observer) observers_[observer_count_++] = options.observer.get();
     if (events.has_logger()) observers_[observer_count_++] = &events;
     // From here on they are all in one place.

@@ -1,4 +1,4 @@
-// SegmentCache: the mapped files of the sealed segments that were read last.
+// SegmentCache: keeps sealed segments mapped between reads.
 #pragma once
 
 #include <algorithm>
@@ -16,10 +16,9 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/index/index.hpp"
-#include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/current_version.hpp"
 #include "varve/export.hpp"
@@ -28,186 +27,248 @@
 
 namespace varve::inline v0::detail {
 
+VARVE_EXPORT extern constinit std::atomic<std::size_t> open_in_process;
+
+// Three limits apply: a count, an idle time, and for segments that were only scanned,
+// Options::page_cache_bytes. A reader keeps its own segment mapped in any case. Thread-safe.
 class SegmentCache {
  public:
+  // A segment is closed when it was not opened for a whole period.
+  static constexpr std::chrono::milliseconds idle_period{30'000};
+
+  // Borrows `current` and `options`.
   SegmentCache(const CurrentVersion& current, std::shared_ptr<StorageBackend> storage, LogId log,
-               std::uint32_t index_interval, Access access = Access::read_write)
+               const Options& options)
       : current_(current),
+        options_(options),
         storage_(std::move(storage)),
         log_(log),
-        index_interval_(index_interval),
-        watched_(access == Access::read_write) {}
+        writes_(options.access == Access::read_write) {}
   SegmentCache(const SegmentCache&) = delete;
   SegmentCache& operator=(const SegmentCache&) = delete;
-  ~SegmentCache() {
-    open_.clear();
-    removed_.clear();
-    count_open();
-  }
+  ~SegmentCache() { open_in_process.fetch_sub(counted_); }
 
-  // Opens a sealed segment, or finds it among those that were opened last.
-  Result<Segment> open(const SegmentMeta& meta);
+  // Maps a sealed segment, or finds it in the cache. Readers pass the offset that they will read.
+  Result<Segment> open(const SegmentMeta& meta, std::optional<std::uint64_t> offset = {});
 
-  // How many were opened so far.
+  // How many segments were mapped so far.
   std::uint64_t opened() const noexcept { return opened_.load(std::memory_order_relaxed); }
 
-  // Forgets the open files of segments below `base_offset`, which are listed no more; readers keep
-  // theirs.
+  // A reader has reached the segment's end. Drops it if the cache exceeds its bytes, unless it is
+  // also read at random. Dropping the newest keeps a scan from evicting what others use.
+  void finish_scan(const SegmentMeta& meta);
+
+  // Drop segments that are no longer listed.
   void forget_below(std::uint64_t base_offset);
-  void forget(const std::vector<SegmentMeta>& segments);  // the same of these
+  void forget(const std::vector<SegmentMeta>& segments);
 
-  // For a log that another process writes. `watch` is called when more than a few are about to be
-  // kept open, and returns whether it sees to it that close_removed() is called from then on. It
-  // must call nothing here. Null: nobody will, nor does anybody write the log here any more. Then
-  // the one before is called no more, and nothing is kept of what is open now.
-  void on_many(std::function<bool()> watch);
+  // The cache calls `start` when it needs close_idle() to be called, or close_removed() in a
+  // read-only log. `start` returns whether that will happen, and must not call the cache. Null: the
+  // log is closing. Drops all segments.
+  void set_timer(std::function<bool()> start);
 
-  // Forgets the open files of segments whose id is not listed any more. Returns when to be called
-  // again; nullopt: when on_many() says so.
+  // Closes up to `count_max` idle segments. Returns when to call it again, or nullopt if nothing is
+  // mapped.
+  Deadline close_idle(std::size_t count_max = close_max);
+
+  // The same for a read-only log. Also closes the segments that the writer has deleted.
   Deadline close_removed(const std::function<bool(std::uint64_t id)>& is_listed);
 
  private:
-  // Under open_mutex_:
-  std::size_t keep_max();
-  void count_open() noexcept;  // after any change
-  void forget_older_half();
-
-  // Segments that all logs of the process keep open beyond those in use: two mappings each, of
-  // which Linux gives a process 65,530. Once there are so many a log keeps but a few.
+  // For all logs of the process. A segment takes two mappings, of the 65,530 that Linux allows.
+  // Beyond that, each log keeps open_few.
   static constexpr std::size_t open_max = 10'240;
   static constexpr std::size_t open_few = 16;
 
-  // What another process removes takes room on the disk for as long as it is open here, and who has
-  // read it may never look at the log again, and so never hear of that. Where nobody watches for it
-  // a log keeps so few from the beginning.
+  // A deleted file takes disk space while it is mapped. So a read-only log keeps only this many
+  // segments unless its timer looks for deletions.
   static constexpr std::size_t open_unwatched = 4;
-
-  // How often somebody watches, and how many are closed at once. Whoever closes a removed file last
-  // waits until its room is freed, and whoever flushes waits with him.
   static constexpr std::chrono::seconds watch_interval{1};
-  static constexpr std::ptrdiff_t close_max = 16;
 
-  struct OpenedSegment {
-    std::uint64_t base_offset = 0;
-    std::uint64_t used = 0;  // when: a later one is greater
+  // Per call of the timer. Closing a deleted file frees its blocks, which delays syncs.
+  static constexpr std::size_t close_max = 16;
+
+  struct Entry {
     Segment segment;
+    std::uint64_t used = 0;    // the value of uses_ at its last use
+    std::uint64_t offset = 0;  // at which a reader opened it last
+    bool random = false;       // a reader has opened it below that offset
   };
+  using Entries = std::unordered_map<std::uint64_t, Entry>;  // by id
+
+  enum class Close : std::uint8_t { now, by_timer };
+
+  // These need mutex_.
+  Entries::iterator drop(Entries::iterator entry, Close close = Close::now);
+  template <class Predicate>
+  void drop_if(Close close, const Predicate& matches);
+  void drop_older_half();
+  std::size_t capacity() const noexcept;
+  void update_count() noexcept;
 
   const CurrentVersion& current_;
+  const Options& options_;
   std::shared_ptr<StorageBackend> storage_;
   LogId log_;
-  std::uint32_t index_interval_;
-  std::mutex open_mutex_;
-  std::unordered_map<std::uint64_t, OpenedSegment> open_;  // by id
-  std::size_t open_counted_ = 0;
-  std::function<bool()> watch_{};
-  bool watched_;  // somebody closes what is removed: who writes the log here, or whom watch_ began
-  std::vector<Segment> removed_{};  // forgotten, and to be closed by who watches, not by readers
-  std::uint64_t uses_ = 0;
   std::atomic<std::uint64_t> opened_{0};
+
+  std::mutex mutex_;
+  Entries entries_;
+  std::vector<Segment> closing_;  // dropped, for the timer to close
+  std::uint64_t bytes_ = 0;       // of entries_
+  std::size_t counted_ = 0;       // in open_in_process
+  bool writes_;                   // this log deletes its segments itself
+  std::function<bool()> start_timer_;
+  bool timer_runs_ = false;
+
+  // Uses are counted instead of timed, so that a read needs no clock.
+  std::uint64_t uses_ = 0;
+  std::uint64_t period_uses_ = 0;  // uses_ when the period began
+  std::chrono::milliseconds period_begin_{0};
 };
 
-VARVE_EXPORT extern constinit std::atomic<std::size_t> open_in_process;
-
-inline Result<Segment> SegmentCache::open(const SegmentMeta& meta) {
+inline Result<Segment> SegmentCache::open(const SegmentMeta& meta,
+                                          std::optional<std::uint64_t> offset) {
   {
-    const std::lock_guard lock(open_mutex_);
-    const auto kept = open_.find(meta.id);
-    if (kept != open_.end()) {
-      const StorageMapping& mapping = *kept->second.segment.file()->mapping;
-      // Where replicas took entries back it may have ended elsewhere. What faulted stays unreadable
-      // in that mapping, though its medium may be well again.
+    const std::lock_guard lock(mutex_);
+    if (const auto found = entries_.find(meta.id); found != entries_.end()) {
+      Entry& entry = found->second;
+      const StorageMapping& mapping = *entry.segment.file()->mapping;
+      // A replica may have truncated it, and a mapping that has faulted stays unreadable.
       if (mapping.size() == meta.end_position && !mapping.faulted()) {
-        kept->second.used = ++uses_;
-        return Segment(meta, kept->second.segment.file(), kept->second.segment.index());
+        entry.used = ++uses_;
+        if (offset && *offset < std::exchange(entry.offset, *offset)) entry.random = true;
+        return Segment(meta, entry.segment.file(), entry.segment.index());
       }
     }
   }
-  auto opened = Segment::open(*storage_, meta, log_, index_interval_);
+  auto opened = Segment::open(*storage_, meta, log_, options_.index_interval_bytes);
   if (!opened && opened.error().code() == std::errc::not_enough_memory) {
-    // The process has run out of mappings: those kept for a later use are the first to go.
-    forget_below(std::numeric_limits<std::uint64_t>::max());
-    opened = Segment::open(*storage_, meta, log_, index_interval_);
+    forget_below(std::numeric_limits<std::uint64_t>::max());  // the process is out of mappings
+    opened = Segment::open(*storage_, meta, log_, options_.index_interval_bytes);
   }
   if (!opened) return opened;
   Segment segment = *std::move(opened);
   opened_.fetch_add(1, std::memory_order_relaxed);
-  const std::lock_guard lock(open_mutex_);
-  // A reader may go by an older list. If the segment is not listed any more, forget() was already
-  // called for it, so it must not be kept.
+  const std::lock_guard lock(mutex_);
+  // The caller's list may be old. forget() has already run for a segment that is no longer listed.
   const auto now = current_.list()->find(meta.base_offset);
   if (!now || now->id != meta.id || now->end_position != meta.end_position) return segment;
-  if (open_.size() >= keep_max()) forget_older_half();
-  open_.insert_or_assign(meta.id, OpenedSegment{meta.base_offset, ++uses_, segment});
-  count_open();
+  if (!timer_runs_ && start_timer_ && (writes_ || entries_.size() >= open_unwatched))
+    timer_runs_ = start_timer_();
+  if (entries_.size() >= capacity()) drop_older_half();
+  if (const auto old = entries_.find(meta.id); old != entries_.end()) drop(old);
+  entries_.emplace(meta.id, Entry{segment, ++uses_, offset.value_or(0)});
+  bytes_ += meta.end_position;
+  update_count();
   return segment;
 }
 
-inline std::size_t SegmentCache::keep_max() {
-  if (!watched_ && open_.size() >= open_unwatched && watch_) watched_ = watch_();
-  if (!watched_) return open_unwatched;
-  return open_in_process.load() < open_max ? open_max : open_few;
-}
-
-inline void SegmentCache::count_open() noexcept {
-  const std::size_t now = open_.size() + removed_.size();
-  open_in_process.fetch_add(now - std::exchange(open_counted_, now));
-}
-
-// Half of them at once: then finding those that were used longest ago costs next to nothing each.
-inline void SegmentCache::forget_older_half() {
-  std::vector<std::uint64_t> uses;
-  uses.reserve(open_.size());
-  for (const auto& [id, kept] : open_) uses.push_back(kept.used);
-  const auto middle = uses.begin() + static_cast<std::ptrdiff_t>(uses.size() / 2);
-  std::nth_element(uses.begin(), middle, uses.end());
-  std::erase_if(open_, [&](const auto& one) { return one.second.used < *middle; });
-}
-
-inline void SegmentCache::forget(const std::vector<SegmentMeta>& segments) {
-  const std::lock_guard lock(open_mutex_);
-  for (const SegmentMeta& meta : segments) {
-    auto one = open_.extract(meta.id);
-    if (one && watch_ && watched_) removed_.push_back(std::move(one.mapped().segment));
-  }
-  count_open();
+inline void SegmentCache::finish_scan(const SegmentMeta& meta) {
+  const std::lock_guard lock(mutex_);
+  if (!options_.page_cache_bytes || bytes_ <= *options_.page_cache_bytes) return;
+  const auto found = entries_.find(meta.id);
+  if (found != entries_.end() && !found->second.random) drop(found);
+  update_count();
 }
 
 inline void SegmentCache::forget_below(std::uint64_t base_offset) {
-  const std::lock_guard lock(open_mutex_);
-  std::erase_if(open_, [&](const auto& one) { return one.second.base_offset < base_offset; });
-  removed_.clear();
-  count_open();
+  const std::lock_guard lock(mutex_);
+  closing_.clear();
+  drop_if(Close::now,
+          [&](const Entry& entry) { return entry.segment.meta().base_offset < base_offset; });
 }
 
-inline void SegmentCache::on_many(std::function<bool()> watch) {
-  decltype(open_) before;
-  decltype(removed_) removed;
-  const std::lock_guard lock(open_mutex_);
-  watch_ = std::move(watch);
-  watched_ = false;
-  open_.swap(before);
-  removed_.swap(removed);
-  count_open();
+inline void SegmentCache::forget(const std::vector<SegmentMeta>& segments) {
+  const std::lock_guard lock(mutex_);
+  // In a read-only log the caller is a reader, which must not wait until a file's blocks are freed.
+  const Close close = !writes_ && timer_runs_ ? Close::by_timer : Close::now;
+  for (const SegmentMeta& meta : segments)
+    if (const auto found = entries_.find(meta.id); found != entries_.end()) drop(found, close);
+  update_count();
+}
+
+inline void SegmentCache::set_timer(std::function<bool()> start) {
+  Entries entries;  // both are closed without the lock
+  std::vector<Segment> closing;
+  const std::lock_guard lock(mutex_);
+  if (!start) writes_ = false;
+  start_timer_ = std::move(start);
+  timer_runs_ = false;
+  entries_.swap(entries);
+  closing_.swap(closing);
+  bytes_ = 0;
+  update_count();
+}
+
+inline Deadline SegmentCache::close_idle(std::size_t count_max) {
+  std::vector<Segment> closing;  // closed without the lock
+  const std::lock_guard lock(mutex_);
+  std::chrono::milliseconds wait = idle_period;
+  if (!entries_.empty()) {
+    const std::chrono::milliseconds now{now_ms(options_.environment.get(), Precision::exact)};
+    if (now < period_begin_ || now >= period_begin_ + idle_period) {
+      drop_if(Close::by_timer, [&](const Entry& entry) { return entry.used <= period_uses_; });
+      period_uses_ = uses_;
+      period_begin_ = now;
+    }
+    wait -= now - period_begin_;
+  }
+  const auto first =
+      closing_.end() - static_cast<std::ptrdiff_t>(std::min(closing_.size(), count_max));
+  closing.assign(std::move_iterator(first), std::move_iterator(closing_.end()));
+  closing_.erase(first, closing_.end());
+  update_count();
+  if (counted_ != 0) return deadline_after(closing_.empty() ? wait : wait.zero());
+  timer_runs_ = false;
+  return std::nullopt;
 }
 
 inline Deadline SegmentCache::close_removed(
     const std::function<bool(std::uint64_t id)>& is_listed) {
-  std::vector<Segment> closing;  // without the lock
-  const std::lock_guard lock(open_mutex_);
-  std::erase_if(open_, [&](auto& one) {
-    if (is_listed(one.first)) return false;
-    removed_.push_back(std::move(one.second.segment));
-    return true;
-  });
-  const auto some = removed_.end() - std::min(std::ssize(removed_), close_max);
-  closing.assign(std::move_iterator(some), std::move_iterator(removed_.end()));
-  removed_.erase(some, removed_.end());
-  count_open();
-  watched_ = !removed_.empty() || open_.size() > open_unwatched;
-  if (!watched_) return std::nullopt;
-  const auto now = std::chrono::steady_clock::now();
-  return removed_.empty() ? now + watch_interval : now;
+  {
+    const std::lock_guard lock(mutex_);
+    drop_if(Close::by_timer,
+            [&](const Entry& entry) { return !is_listed(entry.segment.meta().id); });
+  }
+  Deadline next = close_idle();
+  if (next) be_called_in(next, watch_interval);
+  return next;
+}
+
+inline SegmentCache::Entries::iterator SegmentCache::drop(Entries::iterator entry, Close close) {
+  Segment& segment = entry->second.segment;
+  const std::uint64_t bytes = segment.meta().end_position;
+  if (close == Close::by_timer) closing_.push_back(std::move(segment));
+  bytes_ -= bytes;
+  return entries_.erase(entry);
+}
+
+template <class Predicate>
+void SegmentCache::drop_if(Close close, const Predicate& matches) {
+  for (auto entry = entries_.begin(); entry != entries_.end();)
+    entry = matches(entry->second) ? drop(entry, close) : std::next(entry);
+  update_count();
+}
+
+// Half at once, so that the search for the least recently used costs little for each.
+inline void SegmentCache::drop_older_half() {
+  std::vector<std::uint64_t> uses;
+  uses.reserve(entries_.size());
+  for (const auto& [id, entry] : entries_) uses.push_back(entry.used);
+  const auto middle = uses.begin() + static_cast<std::ptrdiff_t>(uses.size() / 2);
+  std::nth_element(uses.begin(), middle, uses.end());
+  drop_if(Close::now, [&](const Entry& entry) { return entry.used < *middle; });
+}
+
+inline std::size_t SegmentCache::capacity() const noexcept {
+  if (!writes_ && !timer_runs_) return open_unwatched;
+  return open_in_process.load() < open_max ? open_max : open_few;
+}
+
+inline void SegmentCache::update_count() noexcept {
+  const std::size_t now = entries_.size() + closing_.size();
+  open_in_process.fetch_add(now - std::exchange(counted_, now));
 }
 
 }  // namespace varve::inline v0::detail
