@@ -78,6 +78,19 @@ TEST_CASE("holds: a full log names what holds its records", "[holds]") {
   CHECK(fails_with(appended, Errc::full, {name, "holds the records from offset 0"}));
 }
 
+TEST_CASE("holds: a full log does not name a hold that has ended", "[holds]") {
+  Options options = small_log();
+  options.log_bytes_max = std::uint64_t{4} * small_segment;
+  Log log = open_log(make_memory_storage(), options);
+  REQUIRE(log.pin("audit", Offset{0}));
+  while (append_text(log, std::string(1000, 'x'))) {
+  }
+  REQUIRE(log.checkpoint(log.end_offset(), bytes("state")));
+  CHECK(fails_with(append_text(log, "more"), Errc::full, {"'audit'"}));
+  REQUIRE(log.remove_checkpoint());
+  CHECK(fails_with(append_text(log, "more"), Errc::full, {"65536; let"}));
+}
+
 TEST_CASE("holds: a new pin does not wait for the sync of a rolled segment", "[holds]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   std::atomic<Log*> sealing{nullptr};

@@ -12,6 +12,7 @@
 
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
+#include "support/lone_replica.hpp"
 #include "support/small_log.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/state/segment_cache.hpp"
@@ -137,6 +138,19 @@ TEST_CASE("mapped segments: a read-only log closes the idle ones itself", "[log]
     bench.pass_period();
     return bench.mapped() == 0;
   }));
+}
+
+TEST_CASE("mapped segments: a replica that is read for another stays within its bytes",
+          "[mapped]") {
+  const LoneReplica replica;
+  Options options = replica.options();
+  options.page_cache_bytes = 3 * small_segment;
+  Log log = open_log(make_memory_storage(), options);
+  fill_segments(log, 21);
+  REQUIRE(log.tick());
+  const std::size_t before = detail::open_in_process.load();
+  CHECK(entries_of(replica.log()).size() == log.end_offset().value);
+  CHECK(detail::open_in_process.load() <= before + 4);
 }
 
 }  // namespace

@@ -75,33 +75,29 @@ class Appender final : FlushSource {
   // See Log::close_idle_files.
   void close_idle_files() noexcept;
 
-  // Blocks appends and syncs while it exists, so that an edit can move the log's end.
+  // Appends and syncs wait while it exists, so that an edit can move the log's end.
   class Pause {
    public:
-    Pause(Pause&&) noexcept = default;
-    Pause& operator=(Pause&&) = delete;
-    ~Pause();
-
     const PausedEnd& end() const noexcept { return end_; }
 
     // Lets other threads look at the appender again. Only for the thread that appends to a replica.
     void allow_queries() { lock_.unlock(); }
 
-    // Makes appends continue where that committed edit has left the log.
-    void resume_after(const VersionEdit& edit, const Changes& changes) noexcept;
+    // Commits an edit that moves the end, and makes appends continue there.
+    Result<Changes> commit(const VersionEdit& edit);
 
    private:
     friend class Appender;
-    explicit Pause(Appender& appender);
+    explicit Pause(Appender& appender) : appender_(appender), lock_(appender.mutex_) {}
 
     Appender& appender_;
-    GroupCommit::Lead lead_;
     std::unique_lock<std::mutex> lock_;
     PausedEnd end_{};
   };
 
-  // Makes all appends durable, and blocks later ones. The caller holds the change lock.
-  Result<Pause> pause();
+  // Makes all appends durable, and runs `change` in a pause. An exception from it becomes ENOMEM.
+  Result<void> paused(const MutexLock& change_lock,
+                      const std::function<Result<void>(Pause&)>& change);
 
   // Refuses all appends from now on and makes the rest durable.
   Result<void> close();

@@ -1,40 +1,39 @@
 // Appender::Pause: blocks appends while an edit moves the end of the log.
 #include <algorithm>
-#include <utility>
+#include <functional>
 
 #include "append/appender.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {
 
-Result<Appender::Pause> Appender::pause() {
-  Pause paused(*this);
-  VARVE_TRY(check_open());
-  VARVE_TRY(flusher_.hold_end());
-  paused.end_ = {end_locked(), epoch().value};
-  if (active_) paused.end_.active = {active_->meta(true), active_};
-  return paused;
-}
-
-Appender::Pause::Pause(Appender& appender)
-    : appender_(appender),
-      lead_(appender.flusher_.files().commit().become_leader()),
-      lock_(appender.mutex_) {}
-
-Appender::Pause::~Pause() {
-  if (!lead_) return;
-  lock_ = {};
-  lead_.reset();
+Result<void> Appender::paused(const MutexLock& /*change_lock*/,
+                              const std::function<Result<void>(Pause&)>& change) {
+  const auto run = [&]() -> Result<void> {
+    const GroupCommit::Lead lead = flusher_.files().commit().become_leader();
+    Pause pause(*this);
+    VARVE_TRY(check_open());
+    VARVE_TRY(flusher_.hold_end());
+    pause.end_ = {end_locked(), epoch().value};
+    if (active_) pause.end_.active = {active_->meta(true), active_};
+    return change(pause);
+  };
+  Result<void> changed = Error(std::make_error_code(std::errc::not_enough_memory));
+  (void)guarded([&] { changed = run(); });
   // The sync has covered the waiters of both turns.
-  Watermarks& marks = appender_.core_->marks;
-  for (EventCount& turn : marks.covered) turn.notify_all();
-  marks.appended.notify_all();
+  for (EventCount& turn : core_->marks.covered) turn.notify_all();
+  core_->marks.appended.notify_all();
+  if (!changed && core_->failure.happened()) return core_->failure.answer();
+  return changed;
 }
 
-void Appender::Pause::resume_after(const VersionEdit& edit, const Changes& changes) noexcept {
-  std::unique_lock<std::mutex> relocked;
-  if (!lock_) relocked = std::unique_lock(appender_.mutex_);
+Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   Appender& log = appender_;
+  log.versions_.locks.change.assume_held();
+  VARVE_TRY_ASSIGN(Changes changes, log.versions_.commit(edit));
+  std::unique_lock<std::mutex> relocked;
+  if (!lock_) relocked = std::unique_lock(log.mutex_);
   log.end_ = *edit.end;
   log.active_ = changes.reopened;
   if (edit.epoch) log.epoch_.store(*edit.epoch, std::memory_order_relaxed);
@@ -44,6 +43,7 @@ void Appender::Pause::resume_after(const VersionEdit& edit, const Changes& chang
   log.asked_ = {};
   log.sync_noticed_ = log.as_closed_ = log.writing_ = false;
   log.flusher_.files().restart_at({log.end_.next_offset, log.end_.next_position});
+  return changes;
 }
 
 }  // namespace varve::inline v0::detail

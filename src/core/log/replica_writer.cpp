@@ -194,7 +194,7 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
   const auto plan = [&](const LogVersion& version, const PausedEnd& paused) {
     return plan_truncation(version, paused, index);
   };
-  if (const auto changed = change_end(plan); !changed) return answer(changed.error());
+  if (const auto changed = cut(plan); !changed) return answer(changed.error());
   verify_keys();
   tell_rewritten("conflict");
   return {};
@@ -228,7 +228,7 @@ Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
                      start.time.time_since_epoch().count()};
     return reset_edit(version, paused, offset, checkpoint, {}, end);
   };
-  const auto changes = change_end(plan);
+  const auto changes = cut(plan);
   if (!changes) return answer(changes.error());
   // Where others begin, all before is agreed on. Not before the list: who sees this looks there.
   commit(start.offset);
@@ -240,7 +240,8 @@ Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
 }
 
 // Runs `change` under the change lock, while all is durable and no segment is rolled.
-Result<void> ReplicaWriter::exclusively(const std::function<Result<void>()>& change) {
+Result<void> ReplicaWriter::exclusively(
+    const std::function<Result<void>(const MutexLock&)>& change) {
   for (;;) {
     VARVE_TRY(appender_.flusher().sync_files());
     VARVE_TRY(editor_.sealer.seal_rolled());
@@ -248,17 +249,14 @@ Result<void> ReplicaWriter::exclusively(const std::function<Result<void>()>& cha
     if (core_->current.rolled_count() != 0) continue;  // rolled for its age, just now
     // The next segments may get the names of files that are to be removed.
     const MutexLock no_removal(versions_.locks.removal);
-    return change();
+    return change(lock);
   }
 }
 
 // Commits an edit that cuts the files, and runs `then` before appends continue.
-Result<Changes> ReplicaWriter::change_end(const Plan& plan,
-                                          const std::function<Result<void>()>& then) {
+Result<Changes> ReplicaWriter::cut(const Plan& plan, const std::function<Result<void>()>& then) {
   Changes changes;
-  const auto changed = exclusively([&]() -> Result<void> {
-    versions_.locks.change.assume_held();
-    VARVE_TRY_ASSIGN(Appender::Pause pause, appender_.pause());
+  const auto change = [&](Appender::Pause& pause) -> Result<void> {
     pause.allow_queries();
     const auto version = versions_.current();
     const auto edit = plan(*version, pause.end());
@@ -266,8 +264,7 @@ Result<Changes> ReplicaWriter::change_end(const Plan& plan,
       if (!is_transient(edit.error())) core_->fail(edit.error());
       return edit.error();
     }
-    VARVE_TRY_ASSIGN(changes, versions_.commit(*edit));
-    pause.resume_after(*edit, changes);
+    VARVE_TRY_ASSIGN(changes, pause.commit(*edit));
     return versions_.complete([&]() -> Result<void> {
       remove_replaced_checkpoint(*core_, version->facts->checkpoint);
       if (then) VARVE_TRY(then());
@@ -275,9 +272,9 @@ Result<Changes> ReplicaWriter::change_end(const Plan& plan,
       appender_.mark_end();
       return {};
     });
-  });
-  if (changed) return changes;
-  return core_->failure.happened() ? core_->failure.answer() : changed.error();
+  };
+  VARVE_TRY(exclusively([&](const MutexLock& lock) { return appender_.paused(lock, change); }));
+  return changes;
 }
 
 // ---- images ------------------------------------------------------------------------------------
@@ -302,7 +299,7 @@ Result<void> ReplicaWriter::begin_image() {
   receiver_ = std::make_unique<ImageReceiver>(*core_, appender_.end().next_position);
   editor_.cleaner.suspend();
   // A compacted segment may still have one of the temporary names that the image needs.
-  return exclusively([&]() -> Result<void> {
+  return exclusively([&](const MutexLock& /*lock*/) -> Result<void> {
     VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(*core_->storage));
     auto named = name_all_compacted(*core_->storage, versions_.current()->manifest(), inventory);
     if (!named && !is_transient(named.error())) core_->fail(named.error());
@@ -348,7 +345,7 @@ Result<void> ReplicaWriter::install_received() {
   const auto plan = [&](const LogVersion& version, const PausedEnd& paused) {
     return plan_image(version, paused);
   };
-  const auto changes = change_end(plan, [&]() -> Result<void> {
+  const auto changes = cut(plan, [&]() -> Result<void> {
     VARVE_TRY(receiver_->name_files());
     VARVE_TRY(versions_.remove_files(core_->current.facts()->dropped));
     commit({receiver_->end().next_offset});
@@ -388,7 +385,8 @@ Result<VersionEdit> ReplicaWriter::plan_image(const LogVersion& version, const P
 
 Result<void> ReplicaWriter::repair(const ReplicaPoint& from,
                                    std::span<const ReplicaEntry> entries) {
-  return answer(exclusively([&] { return repair_.write_over(from, entries); }));
+  return answer(
+      exclusively([&](const MutexLock& /*lock*/) { return repair_.write_over(from, entries); }));
 }
 
 std::optional<Offset> ReplicaWriter::take_damaged_offset() noexcept {

@@ -84,8 +84,8 @@ class ReplicaWriter final : public ReplicaLog {
   Result<void> answer_state(const Result<void>& written);
   // Plans an edit for the current version, whose appends are paused.
   using Plan = std::function<Result<VersionEdit>(const LogVersion&, const PausedEnd&)>;
-  Result<void> exclusively(const std::function<Result<void>()>& change);
-  Result<Changes> change_end(const Plan& plan, const std::function<Result<void>()>& then = {});
+  Result<void> exclusively(const std::function<Result<void>(const MutexLock&)>& change);
+  Result<Changes> cut(const Plan& plan, const std::function<Result<void>()>& then = {});
   Result<VersionEdit> plan_truncation(const LogVersion& version, const PausedEnd& paused,
                                       std::uint64_t index);
   Result<VersionEdit> plan_image(const LogVersion& version, const PausedEnd& paused);

@@ -16,8 +16,6 @@
 namespace varve::inline v0::detail {
 namespace {
 
-using EndChange = Result<std::optional<Changes>>;
-
 Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
   const std::uint64_t start = core.marks.start.load();
   const std::uint64_t end = core.marks.end.load();
@@ -67,54 +65,46 @@ Result<void> remove_truncated(VersionSet& versions) {
 
 }  // namespace
 
-// Calls change(pause, change lock) while nothing else uses the log's end or its files. That returns
-// nullopt if there was nothing to change.
-template <class Change>
-EndChange LogEditor::change_end(const Change& change) {
-  std::optional<Changes> changes;
+// Calls change(pause, change lock) while nothing else uses the log's end or its files.
+Result<void> LogEditor::change_end(
+    const std::function<Result<void>(Appender::Pause&, const MutexLock&)>& change) {
   {
     const MutexLock no_compaction(versions.locks.compaction, core.compactions_waiting);
     const MutexLock no_snapshot(versions.locks.backup);
     const MutexLock lock(versions.locks.change);
     const MutexLock no_removal(versions.locks.removal);
-    VARVE_TRY_ASSIGN(Appender::Pause pause, appender.pause());
-    auto changed = change(pause, lock);
-    if (!changed.has_value() && core.failure.happened()) return core.failure.answer();
-    VARVE_TRY_ASSIGN(changes, std::move(changed));
-    if (!changes) return changes;
+    const std::uint64_t drops = versions.drop_count();
+    VARVE_TRY(appender.paused(lock, [&](Appender::Pause& pause) { return change(pause, lock); }));
+    if (versions.drop_count() == drops) return {};
     appender.discard_spare();
   }
   files.remove_all();
-  return changes;
+  return {};
 }
 
 Result<void> LogEditor::truncate_suffix(Offset new_end) {
-  const auto truncate = [&](Appender::Pause& pause, const MutexLock& lock) -> EndChange {
-    versions.locks.change.assume_held();
+  std::optional<Changes> changes;
+  const auto truncate = [&](Appender::Pause& pause, const MutexLock& lock) -> Result<void> {
     VARVE_TRY(check_new_end(core, new_end.value));
-    if (new_end.value == pause.end().end.next_offset) return std::optional<Changes>();
+    if (new_end.value == pause.end().end.next_offset) return {};
     VARVE_TRY_ASSIGN(const auto copy, copy_shortened(versions, pause.end(), new_end.value));
     const auto version = versions.current();
     const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
     const VersionEdit edit = truncate_edit(*version, pause.end(), new_end.value,
                                            copy ? std::optional(copy->meta) : std::nullopt);
-    auto changes = versions.commit(edit);
-    if (!changes) {
-      if (copy && !core.failure.happened())
-        (void)core.storage->remove(compact_name({copy->meta.base_offset}));
-      return changes.error();
-    }
-    pause.resume_after(edit, *changes);
+    auto committed = pause.commit(edit);
+    if (!committed && copy && !core.failure.happened())
+      (void)core.storage->remove(compact_name({copy->meta.base_offset}));
+    VARVE_TRY_ASSIGN(changes, std::move(committed));
     core.pins.lower_to(new_end.value);
-    VARVE_TRY(versions.complete([&]() -> Result<void> {
+    return versions.complete([&]() -> Result<void> {
       VARVE_TRY(remove_truncated(versions));
       if (copy) VARVE_TRY(put_in_place(versions, *copy));
       sealer.finish(unrecorded, *changes);
       return pins.lower_to(new_end, lock);
-    }));
-    return std::optional(*std::move(changes));
+    });
   };
-  VARVE_TRY_ASSIGN(const auto changes, change_end(truncate));
+  VARVE_TRY(change_end(truncate));
   if (!changes) return {};
   core.events.write(events::suffix_truncated, changes->old_end, new_end,
                     std::uint64_t{changes->removed.size()});
@@ -130,19 +120,18 @@ Result<bool> LogEditor::restart_at(Offset new_start,
   if (core.replicated || new_start.value <= core.marks.end.load()) return false;
   const auto holds = with_pin_holds({}, core, pins, core.clock.read());
   const std::uint64_t pinned = holds ? limit(Deletion::checkpoint, *holds).offset : 0;
-  const auto restart = [&](Appender::Pause& pause, const MutexLock& /*lock*/) -> EndChange {
-    versions.locks.change.assume_held();
+  std::optional<Changes> changes;
+  const auto restart = [&](Appender::Pause& pause, const MutexLock& /*lock*/) -> Result<void> {
     VARVE_TRY(check());
-    if (new_start.value <= pause.end().end.next_offset) return std::optional<Changes>();
+    if (new_start.value <= pause.end().end.next_offset) return {};
     if (checkpoint) VARVE_TRY(check_checkpoint_keeps(core, new_start, {checkpoint->trim_offset}));
     const auto version = versions.current();
     const VersionEdit edit = restart_edit(*version, pause.end(), new_start.value, checkpoint);
-    VARVE_TRY_ASSIGN(Changes changes, versions.commit(edit));
-    pause.resume_after(edit, changes);
-    remove_replaced_checkpoint(core, version->facts->checkpoint);
-    return std::optional(std::move(changes));
+    VARVE_TRY_ASSIGN(changes, pause.commit(edit));
+    (void)guarded([&] { remove_replaced_checkpoint(core, version->facts->checkpoint); });
+    return {};
   };
-  VARVE_TRY_ASSIGN(const auto changes, change_end(restart));
+  VARVE_TRY(change_end(restart));
   if (!changes) return false;
   if (checkpoint)
     core.events.write(events::checkpoint_beyond_end, new_start, changes->old_start,

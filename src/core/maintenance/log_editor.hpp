@@ -2,8 +2,8 @@
 // several of them.
 #pragma once
 
+#include <functional>
 #include <optional>
-#include <string_view>
 
 #include "append/appender.hpp"
 #include "maintenance/cleaner.hpp"
@@ -43,8 +43,8 @@ struct LogEditor {
  private:
   Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
                           const PrefixTrimmer::Check& check);
-  template <class Change>
-  Result<std::optional<Changes>> change_end(const Change& change);
+  Result<void> change_end(
+      const std::function<Result<void>(Appender::Pause&, const MutexLock&)>& change);
 };
 
 }  // namespace varve::inline v0::detail

@@ -38,8 +38,7 @@ std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime
     if (!pin.expired_at(now) && (found == nullptr || pin.offset < found->offset)) found = &pin;
   }
   if (found == nullptr) return std::nullopt;
-  return Hold{kind, found->offset.value, found->name,
-              age_at(time.now_ms, found->updated.time_since_epoch().count())};
+  return Hold{kind, found->offset.value, found->name};
 }
 
 }  // namespace

@@ -138,7 +138,7 @@ std::uint64_t PrefixTrimmer::checkpoint_limit(const CheckpointMeta& checkpoint) 
       with_pin_holds(with_replication_holds({}, core_), core_, pins_, core_.clock.read());
   if (!holds) return 0;  // an unreadable pin may protect any record
   const DeletionLimit allowed = limit(Deletion::checkpoint, *holds);
-  core_.room.set_holder(holder_below(allowed, checkpoint.trim_offset));
+  core_.room.set_holder(Deletion::checkpoint, holder_below(allowed, checkpoint.trim_offset));
   return std::min(checkpoint.trim_offset, allowed.offset);
 }
 
@@ -170,7 +170,10 @@ std::optional<std::uint64_t> PrefixTrimmer::deferred_start() const {
 }
 
 Result<void> PrefixTrimmer::continue_deferred(Deadline& next) {
-  if (!has_deferred()) return {};
+  if (!has_deferred()) {
+    core_.room.set_holder(Deletion::checkpoint, {});
+    return {};
+  }
   const auto start = deferred_start();
   auto trimmed = start ? make_removable({*start}) : Result<void>();
   if (trimmed) trimmed = trim_deferred();
@@ -224,13 +227,17 @@ Result<PrefixTrimmer::Due> PrefixTrimmer::find_due(const Retention& retention, L
       expire(retention, {due.sealed, end.next_position, time.expiry_ms, last_append});
   if (expiry.next_in) be_called_in(next, *expiry.next_in);
   if (expiry.segments != 0) due.expired = due.sealed[expiry.segments - 1].end_offset;
-  if (!core_.options.delete_consumed || due.sealed.empty()) return due;
+  if (!core_.options.delete_consumed || due.sealed.empty()) {
+    if (due.expired == 0) core_.room.set_holder(Deletion::retention, {});
+    return due;
+  }
 
   VARVE_TRY_ASSIGN(const HoldList holds,
                    with_reader_holds(structural_holds(core_), core_, pins_, time));
   const std::uint64_t all = due.sealed.back().end_offset;
   due.consumed = whole_segments_below(due.sealed, consumed_offset(holds));
-  core_.room.set_holder(holder_below(limit(Deletion::consumption, holds), all));
+  core_.room.set_holder(Deletion::consumption,
+                        holder_below(limit(Deletion::consumption, holds), all));
   // A commit in another process wakes nothing here.
   if (due.consumed < all) be_called_in(next, std::chrono::seconds(1));
   return due;
@@ -239,7 +246,10 @@ Result<PrefixTrimmer::Due> PrefixTrimmer::find_due(const Retention& retention, L
 Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   if (has_spent()) VARVE_TRY(drop_spent());
   const Retention retention = core_.policies.retention();
-  if (!forgets(retention) && !core_.options.delete_consumed) return {};
+  if (!forgets(retention) && !core_.options.delete_consumed) {
+    core_.room.set_holder(Deletion::retention, {});
+    return {};
+  }
   const LogTime time = core_.clock.read();
   time.poll_while_delayed(next);
   VARVE_TRY_ASSIGN(const Due due, find_due(retention, time, next));
@@ -261,7 +271,7 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
     holds = with_replication_holds(std::move(holds), core_);
     const DeletionLimit allowed = limit(cause, holds);
     if (allowed.offset < wanted || !core_.options.delete_consumed)
-      core_.room.set_holder(holder_below(allowed, wanted));
+      core_.room.set_holder(cause, holder_below(allowed, wanted));
     if (allowed.offset < wanted)
       be_called_in(next, hold_poll_interval(retention, core_.replicated || pins_.has_readers()));
 

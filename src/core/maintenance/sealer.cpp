@@ -94,21 +94,18 @@ Result<void> Sealer::catch_up() {
 
 Result<void> Sealer::seal_all() {
   Changes changes;
-  {
-    const MutexLock lock(versions_.locks.change);
-    VARVE_TRY_ASSIGN(Appender::Pause pause, appender_.pause());
+  MutexLock lock(versions_.locks.change);
+  VARVE_TRY(appender_.paused(lock, [&](Appender::Pause& pause) -> Result<void> {
     const auto version = versions_.current();
     const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
-    if (!unrecorded.empty() &&
-        unrecorded.back().meta.end_offset != unrecorded.back().meta.base_offset) {
-      const VersionEdit edit = seal_all_edit(*version, pause.end());
-      VARVE_TRY_ASSIGN(changes, versions_.commit(edit));
-      pause.resume_after(edit, changes);
-      core_.counters.rolled.add(1);
-      finish(unrecorded, changes);
-    }
-    appender_.discard_spare();
-  }
+    if (unrecorded.empty() || unrecorded.back().meta.info().offsets.empty()) return {};
+    VARVE_TRY_ASSIGN(changes, pause.commit(seal_all_edit(*version, pause.end())));
+    core_.counters.rolled.add(1);
+    finish(unrecorded, changes);
+    return {};
+  }));
+  appender_.discard_spare();
+  lock.unlock();
   report(changes);
   return {};
 }

@@ -22,9 +22,9 @@ namespace {
 // Who opened the log since it was closed here may have replaced segments, or removed them: takes
 // those that hold what was known.
 Result<void> follow_successors(LogCore& core) {
+  const auto base = core.current.get();
   VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core.storage));
   if (!manifest || manifest->log != core.log) return {};
-  const auto base = core.current.get();
   const std::vector<SegmentMeta> before = base->segments->sealed.all();
   const std::uint64_t end = before.empty() ? 0 : before.back().end_offset;
   std::vector<SegmentMeta> now;
@@ -49,7 +49,8 @@ Result<void> follow_successors(LogCore& core) {
 
 // Looks for newer segments than those that are listed.
 Result<void> look_again(LogCore& core) {
-  if (core.closed.load()) return follow_successors(core);
+  // A writer that is closing still makes its next manifest from the current version.
+  if (core.refresher ? core.closed.load() : core.retired.load()) return follow_successors(core);
   return core.refresher ? core.refresher->refresh_structure() : Result<void>();
 }
 

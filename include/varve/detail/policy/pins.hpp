@@ -54,8 +54,7 @@ class Pins {
     for (const One& one : pins_) {
       const bool ages = one.ages && retention.pin_age > retention.pin_age.zero();
       if (ages && age_at(now_ms, one.moved_ms) >= retention.pin_age) continue;
-      if (!found || one.offset < found->offset)
-        found = Hold{HoldKind::pin, one.offset, {}, age_at(now_ms, one.moved_ms)};
+      if (!found || one.offset < found->offset) found = Hold{HoldKind::pin, one.offset};
     }
     return found;
   }

@@ -84,6 +84,8 @@ struct LogCore {
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
+  // A closed writer has made its last commit. The files may belong to another one by now.
+  std::atomic<bool> retired{false};
   std::atomic<std::uint64_t> cleaned{0};  // compaction has looked at the records below it
   // Calls of Log::compact() that wait for a pass to end. While there are any, that pass ignores its
   // rate limit.

@@ -92,17 +92,18 @@ class Room {
     changed_.notify_all();
   }
 
-  // What has stopped the last attempt to delete records, if anything has.
-  void set_holder(std::optional<Hold> hold) noexcept {
+  // What has stopped the last attempt at that deletion, if anything has.
+  void set_holder(Deletion deletion, std::optional<Hold> hold) noexcept {
     const std::lock_guard lock(holder_mutex_);
-    holder_ = std::move(hold);
+    (deletion == Deletion::checkpoint ? checkpoint_holder_ : retention_holder_) = std::move(hold);
   }
 
   [[gnu::cold]] Error refusal() const {
     std::string text = "Options::log_bytes_max is " + std::to_string(bytes_max_);
-    if (const std::lock_guard lock(holder_mutex_); holder_)
-      text += ", and " + name_of(*holder_) + " holds the records from offset " +
-              std::to_string(holder_->offset);
+    const std::lock_guard lock(holder_mutex_);
+    if (const auto& hold = retention_holder_ ? retention_holder_ : checkpoint_holder_)
+      text += ", and " + name_of(*hold) + " holds the records from offset " +
+              std::to_string(hold->offset);
     return {Errc::full, text +
                             "; let the readers commit, move the pins that hold back retention, "
                             "truncate the prefix, or raise the limit"};
@@ -147,7 +148,8 @@ class Room {
   std::atomic<std::uint64_t> disk_wanted_{0};
   WatchedEvent changed_;
   mutable std::mutex holder_mutex_;
-  std::optional<Hold> holder_{};
+  std::optional<Hold> retention_holder_{};  // also of Options::delete_consumed
+  std::optional<Hold> checkpoint_holder_{};
 };
 
 }  // namespace varve::inline v0::detail

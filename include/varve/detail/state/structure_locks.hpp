@@ -2,7 +2,10 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
+#include <optional>
 
+#include "varve/detail/base/event_count.hpp"
 #include "varve/detail/base/mutex.hpp"
 
 namespace varve::inline v0::detail {
@@ -24,25 +27,34 @@ struct StructureLocks {
   // Exists from before a deletion lists the pins until it has been committed.
   class Deleting {
    public:
-    explicit Deleting(StructureLocks& locks) VARVE_REQUIRES(locks.change) : flag_(locks.deleting_) {
-      flag_.store(true);
+    explicit Deleting(StructureLocks& locks) VARVE_REQUIRES(locks.change) : locks_(locks) {
+      ++locks_.deletions_;
     }
     Deleting(const Deleting&) = delete;
     Deleting& operator=(const Deleting&) = delete;
-    ~Deleting() { flag_.store(false); }
+    ~Deleting() {
+      ++locks_.deletions_;
+      locks_.deleted_.notify_all();
+    }
 
    private:
-    std::atomic<bool>& flag_;
+    StructureLocks& locks_;
   };
 
   // Call this after adding a pin. The log's start then shows every deletion that has missed the
-  // pin. It waits for no other kind of change.
-  void await_deletion() VARVE_EXCLUDES(change) {
-    if (deleting_.load()) const MutexLock finished(change);
+  // pin. It waits for no other change.
+  void await_deletion() noexcept VARVE_EXCLUDES(change) {
+    const std::uint64_t seen = deletions_.load();
+    while (seen % 2 == 1) {
+      const std::uint32_t key = deleted_.prepare();
+      if (deletions_.load() != seen) return deleted_.cancel();
+      deleted_.wait(key, std::nullopt);
+    }
   }
 
  private:
-  std::atomic<bool> deleting_{false};
+  std::atomic<std::uint64_t> deletions_{0};  // odd during one
+  EventCount deleted_;
 };
 
 }  // namespace varve::inline v0::detail

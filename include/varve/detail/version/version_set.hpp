@@ -115,12 +115,8 @@ class VersionSet {
     const MutexLock lock(locks.manifest);
     auto facts = std::make_shared<ManifestFacts>(*core.current.facts());
     facts->forget_dropped(gone);
-    for (bool published = false; !published;) {
-      const auto base = current();
-      auto next = std::make_shared<LogVersion>(*base);
-      next->facts = facts;
-      published = core.current.publish(base.get(), std::move(next));
-    }
+    const auto base = current();
+    publish({}, base, std::make_shared<LogVersion>(*base), facts, {});
     if (on_stored_) on_stored_(*facts);
   }
 
@@ -135,8 +131,8 @@ class VersionSet {
   }
 
   // Refuses all later commits, because the files may then belong to another writer.
-  void retire() noexcept VARVE_REQUIRES(locks.change) { retired_.store(true); }
-  bool is_retired() const noexcept { return retired_.load(); }
+  void retire() noexcept VARVE_REQUIRES(locks.change) { core.retired.store(true); }
+  bool is_retired() const noexcept { return core.retired.load(); }
 
   // Calls `stored` now, after each manifest, and after forget_dropped(). Calls `free_space` when a
   // manifest does not fit. Both run under the manifest lock; the first must not throw.
@@ -158,12 +154,12 @@ class VersionSet {
     const MutexLock lock(locks.manifest);
     if (is_retired()) return Errc::closed;
     if (core.failure.happened()) return core.failure.answer();
-    CurrentVersion::Pointer base = current();
+    const CurrentVersion::Pointer base = current();
     if (!applies(edit))
       return Error(std::make_error_code(std::errc::resource_unavailable_try_again));
 
     // Everything is allocated before the commit point.
-    auto next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+    const auto next = std::make_shared<LogVersion>(apply_edit(*base, edit));
     Manifest manifest = next->manifest();
     manifest.truncating = edit.cuts_files;
     const auto facts = std::make_shared<ManifestFacts>();
@@ -177,16 +173,23 @@ class VersionSet {
     if (edit.cuts_files) VARVE_TRY(complete_cut(edit, manifest, *next, changes));
     *facts = std::move(manifest);
     VARVE_TRY(complete([&] {
-      next->facts = facts;
-      while (!core.current.publish(base.get(), next, bounds)) {  // a segment has rolled
-        base = current();
-        next = std::make_shared<LogVersion>(apply_edit(*base, edit));
-        next->facts = facts;
-      }
+      publish(edit, base, next, facts, bounds);
       release_dropped(edit);
       return Result<void>();
     }));
     return changes;
+  }
+
+  // `next` is `base` with the edit. If a segment has rolled since, applies the edit again.
+  void publish(const VersionEdit& edit, CurrentVersion::Pointer base,
+               std::shared_ptr<LogVersion> next, const std::shared_ptr<ManifestFacts>& facts,
+               const NewBounds& bounds) {
+    for (;;) {
+      next->facts = facts;
+      if (core.current.publish(base.get(), next, bounds)) return;
+      base = current();
+      next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+    }
   }
 
   // A replica's readers see only committed records, which are never truncated.
@@ -272,7 +275,6 @@ class VersionSet {
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
   std::function<void()> on_no_space_ VARVE_GUARDED_BY(locks.manifest);
   std::atomic<std::uint64_t> drop_count_{1};  // the recovered manifest may have dropped segments
-  std::atomic<bool> retired_{false};
 };
 
 }  // namespace varve::inline v0::detail
