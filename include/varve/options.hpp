@@ -164,8 +164,8 @@ enum class Recovery : std::uint8_t {
 // Who does the log's background work: preparing segments, sealing them, deleting files, compaction,
 // and the flushes of SyncPolicy.
 enum class Background : std::uint8_t {
-  // Threads of varve's, shared by all logs of the process: two for one log, a few more for several,
-  // so that the disk of one does not hold up the others, and another if any is compacted.
+  // Threads of varve's, shared by all logs of the process: two to four for one log, a few more for
+  // several, so that the disk of one does not hold up the others, and another if any is compacted.
   thread,
   manual,  // the host, by calling Log::tick(); what cannot wait is done by the call that needs it
 };
@@ -205,7 +205,7 @@ struct Options {
   // How many of the most recently appended bytes may stay in the system's page cache. Older sealed
   // segments are dropped from it once they are durable, unless a reader has them mapped, so that
   // heavy appending does not evict what the host needs. Reading them later goes to the disk.
-  // nullopt: the system decides.
+  // Scans also leave no more than this mapped. nullopt: the system decides.
   std::optional<std::uint64_t> page_cache_bytes = std::uint64_t{1} << 30;
 
   Retention retention{};

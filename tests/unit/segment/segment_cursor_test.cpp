@@ -55,7 +55,8 @@ struct SegmentBench {
     return {writer->meta(true), writer->shared_file(), Index(writer->index())};
   }
   void open(Segment segment, std::uint64_t from, std::uint64_t limit = 1000) {
-    REQUIRE(cursor.open(std::move(segment), 1));
+    const Result<void> opened = cursor.open(std::move(segment), 1);
+    REQUIRE(opened);
     cursor.set_limit(limit);
     cursor.move_to(from);
     cursor.seek();
