@@ -48,6 +48,10 @@ struct JournalOptions {
   // The permissions of the journal's files; see Options::file_mode. Other users need them only to
   // read a log whose writer has crashed, and can then read the recent records of all its logs.
   std::optional<std::uint32_t> file_mode{};
+
+  // Whether shared syncs may bypass the page cache, which makes them faster. Turn it off on storage
+  // that cannot mix direct and buffered access to a file. Durability is the same.
+  bool direct_io = true;
 };
 
 namespace detail {
@@ -105,6 +109,10 @@ class VARVE_EXPORT Journal {
   // The journal as a log, which has a record for each log in each shared sync. Its segments are the
   // files that hold records which are not deleted.
   Metrics metrics() const noexcept;
+
+  // Whether shared syncs use direct I/O: JournalOptions::direct_io is set, and the storage accepts it.
+  // That is known once a log depends on the journal. Before, and after close(), it returns false.
+  bool uses_direct_io() const noexcept;
 
  private:
   friend class Log;

@@ -136,6 +136,10 @@ class VARVE_EXPORT StorageFile {
   virtual Result<void> write_uncached(Position position, Bytes data) {
     return write_at(position, data);
   }
+
+  // Returns whether write_uncached() bypasses a cache, as far as that is known without a write. It
+  // only informs Journal::uses_direct_io, and must be cheap after its first call.
+  virtual bool has_direct_io() const { return false; }
 };
 
 enum class OpenMode : std::uint8_t {

@@ -17,13 +17,21 @@ class Journal:
 
     def __init__(self, directory: StrPath, *, write_back_bytes: int | None = None,
                  write_back_age_ms: Milliseconds | None = None, flush_bytes_max: int | None = None,
-                 file_mode: int | None = None, **untyped: NoReturn) -> None:
+                 file_mode: int | None = None, direct_io: bool | None = None,
+                 **untyped: NoReturn) -> None:
         settings = {"write_back_bytes": write_back_bytes, "write_back_age_ms": write_back_age_ms,
-                    "flush_bytes_max": flush_bytes_max, "file_mode": file_mode, **untyped}
+                    "flush_bytes_max": flush_bytes_max, "file_mode": file_mode,
+                    "direct_io": direct_io, **untyped}
         self._lock = threading.RLock()
         self._journal = Handle(lib.varve_journal_close)
         lib.varve_journal_open(_arguments.path(directory), _arguments.settings(settings), None,
                                self._journal.pointer)
+
+    @property
+    def uses_direct_io(self) -> bool:
+        """Whether shared syncs use direct I/O. False until a log depends on the journal."""
+        with self._lock:
+            return bool(lib.varve_journal_uses_direct_io(self._handle()))
 
     def write_back(self) -> None:
         """Syncs the files of the open logs, and deletes their entries from the journal."""

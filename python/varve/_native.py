@@ -143,6 +143,7 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "journal_open": [c_int, c_char_p, POINTER(c_char_p), c_void_p, POINTER(c_void_p)],
     "journal_close": [c_int, c_void_p],
     "journal_write_back": [c_int, c_void_p],
+    "journal_uses_direct_io": [ctypes.c_uint, c_void_p],  # not a status
     "journal_release_missing": [c_int, c_void_p, c_char_p],
 }
 

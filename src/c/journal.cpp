@@ -41,6 +41,10 @@ VARVE_C_EXPORT int varve_journal_write_back(varve_journal* journal) {
   return c::shielded([&] { return c::status_of(journal->journal->write_back()); });
 }
 
+VARVE_C_EXPORT int varve_journal_uses_direct_io(const varve_journal* journal) {
+  return journal != nullptr && journal->journal->uses_direct_io() ? 1 : 0;
+}
+
 VARVE_C_EXPORT int varve_journal_release_missing(varve_journal* journal,
                                                  const char* log_directory) {
   if (journal == nullptr || log_directory == nullptr)

@@ -156,6 +156,7 @@ constexpr Setting<Options> log_settings[] = {
 };
 
 constexpr Setting<JournalOptions> journal_settings[] = {
+    {"direct_io", [](Value v, JournalOptions& o) { return v.to(o.direct_io); }},
     {"file_mode", [](Value v, JournalOptions& o) { return v.to(o.file_mode, 8); }},
     {"flush_bytes_max", [](Value v, JournalOptions& o) { return v.to(o.flush_bytes_max); }},
     {"write_back_age_ms", [](Value v, JournalOptions& o) { return v.to(o.write_back_age); }},

@@ -58,5 +58,6 @@ foreach(part IN ITEMS package package_asyncio package_queue package_scans)
     "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
     VARVE_C_LIBRARY=$<TARGET_FILE:${library}>
     "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"
+    "VARVE_TEST_PLATFORM=${VARVE_PLATFORM}"
     $<TARGET_FILE:Python3::Interpreter> -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${part}.py")
 endforeach()

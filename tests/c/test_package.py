@@ -145,6 +145,21 @@ class Package(Case):
         with self.fails(Code.CLOSED):
             self.open("other", journal=journal)
 
+    def test_a_journal_reports_direct_io(self):
+        try:
+            os.close(os.open(self.folder / "probe", os.O_CREAT | os.O_WRONLY | os.O_DIRECT))
+        except (AttributeError, OSError):
+            self.skipTest("the file system has no direct I/O")
+        used = []
+        for direct_io in (False, None):
+            with varve.Journal(self.folder / "journal", direct_io=direct_io) as journal:
+                with self.open(journal=journal) as log:
+                    for _ in range(5):
+                        log.append("a")
+                    used.append(journal.uses_direct_io)
+        self.assertFalse(used[0])
+        self.assertEqual(used[1], os.environ.get("VARVE_TEST_PLATFORM") != "posix")
+
     def test_settings_take_python_values(self):
         self.open(file_mode=0o640, sync_every_ms=5, create=True, retention_bytes=None)
         self.assertEqual((self.folder / "log/MANIFEST").stat().st_mode & 0o777, 0o640)

@@ -109,7 +109,8 @@ TEST_CASE("golden: a journal keeps version 1 until it is enabled", "[golden]") {
   check_carried_log("b", varve::Journal::open(storage, options).value());
 }
 
-TEST_CASE("golden: converting a journal survives a crash or an error at any call", "[golden]") {
+TEST_CASE("golden: converting a journal and back survives a crash or an error at any call",
+          "[golden]") {
   const test::Files files = read_golden_folder("v4-carried/journal");
   std::uint64_t calls = 0;
   {
@@ -124,10 +125,11 @@ TEST_CASE("golden: converting a journal survives a crash or an error at any call
     const auto journal = varve::Journal::open(disk, manual_journal).value();
     const std::uint64_t before = disk->calls();
     REQUIRE(journal->write_back());
-    calls = disk->calls() - before;
-    REQUIRE(journal->close());
     CHECK(manifest_version_of(*states.back()) == 5);
     CHECK(test::segment_names(test::copy_files(*states.back())).empty());
+    REQUIRE(journal->close());
+    calls = disk->calls() - before;
+    CHECK(manifest_version_of(*states.back()) == 1);
     for (const auto& state : states) check_carried_logs(state);
   }
   for (std::uint64_t call = 0; call < calls; ++call) {
@@ -136,8 +138,11 @@ TEST_CASE("golden: converting a journal survives a crash or an error at any call
       CAPTURE(call, error.message());
       const auto disk = std::make_shared<FaultyStorage>(test::memory_with(files));
       const auto journal = varve::Journal::open(disk, manual_journal).value();
+      const std::uint64_t before = disk->calls();
       disk->inject({.after = call, .error = error, .half_done = true});
-      for (int i = 0; i < 2; ++i) (void)journal->write_back();
+      (void)journal->write_back();
+      if (disk->calls() - before > call) (void)journal->write_back();  // continues after the error
+      (void)journal->close();
       disk->clear_faults();
       for (const char* name : {"a", "b"}) check_carried_log(name, journal);
       const auto medium = make_memory_storage();

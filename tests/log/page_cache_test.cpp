@@ -108,6 +108,23 @@ TEST_CASE("page cache: the medium is read without it", "[log][storage][linux]") 
   CHECK(cached_bytes(path) == 0);
 }
 
+TEST_CASE("page cache: without direct I/O, reading the medium drops large pages too",
+          "[log][storage][linux]") {
+  const TempDir directory;
+  if (!has_medium(directory.path())) {
+    WARN("not tested: " << directory.path() << " is in memory");
+    return;
+  }
+  const auto storage = open_file_storage(directory.path(), false).value();
+  const auto file = make_file(*storage, "old", std::string(segment_size, 'x'));
+  REQUIRE(file->sync());
+  REQUIRE(storage->rename("old", "new"));  // it cannot be opened again with O_DIRECT
+  alignas(storage_page_bytes) std::array<std::byte, storage_page_bytes> out{};
+  REQUIRE(file->read_medium({segment_size - out.size()}, out));
+  CHECK(text(out) == std::string(out.size(), 'x'));
+  CHECK(cached_bytes(directory.path() / "new") < segment_size);
+}
+
 TEST_CASE("page cache: what replicas read again is given back", "[log][replica][linux]") {
   const TempDir directory;
   if (!has_medium(directory.path())) {

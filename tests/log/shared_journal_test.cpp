@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <filesystem>
+#include <future>
 #include <string>
 #include <vector>
 
@@ -372,10 +373,69 @@ TEST_CASE("journal: a log reports a journal that it cannot trust", "[journal]") 
   CHECK(error == Errc::corrupt);
   CHECK(error.context().find("../journal") != std::string::npos);
   CHECK_FALSE(verify(log).value().intact());
-  CHECK_FALSE(Log::open(log, read_only()).value().recovery().lost.empty());
+  const Log tailer = Log::open(log, read_only()).value();
+  CHECK_FALSE(tailer.recovery().lost.empty());
+  Reader reader = tailer.reader(tailer.end_offset());
+  CHECK(fails_with(reader.next(), Errc::corrupt, {"../journal"}));
   CHECK(snapshot(log, machine.path("backup")).error() == Errc::corrupt);
   CHECK_FALSE(salvage(log).value().lost.empty());
   CHECK(Log::open(log).value().end_offset().value == salvaged_end);
+}
+
+TEST_CASE("journal: without it, the end of a read-only log is an error until recovery",
+          "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  fs::rename(machine.path("journal"), machine.path("away"));
+  const Log log = open_log(machine.path("a"), read_only());
+  const Offset end = log.end_offset();
+  REQUIRE(end == Offset{3});
+  CHECK(read_values(log, {0}, {.until = Offset{2}}).size() == 2);
+  CHECK(log.wait({2}, std::chrono::minutes(1)));
+
+  Reader reader = log.reader(end);
+  for (int i = 0; i < 2; ++i) CHECK(fails_with(reader.next(), Errc::corrupt, {"it is missing"}));
+  Reader bounded = log.reader(end, {.until = end});
+  CHECK(fails_with(bounded.next(), Errc::corrupt));
+  CHECK(fails_with(reader.wait({}), Errc::corrupt));
+  CHECK(fails_with(log.wait(end, std::chrono::milliseconds(1)), Errc::corrupt));
+  std::promise<Result<void>> watched;
+  const auto watch = log.watch(end, [&](const Result<void>& how) { watched.set_value(how); });
+  auto answer = watched.get_future();
+  REQUIRE(answer.wait_for(std::chrono::minutes(1)) == std::future_status::ready);
+  CHECK(fails_with(answer.get(), Errc::corrupt));
+
+  Values expected;
+  if (GENERATE(false, true)) {
+    fs::rename(machine.path("away"), machine.path("journal"));
+    REQUIRE(Log::open(machine.path("a")));
+    expected = {"one", "two"};
+  } else {
+    REQUIRE(salvage(machine.path("a")));
+  }
+  CHECK(comes_true([&] {
+    Reader probe = log.reader(log.end_offset());
+    return probe.next().has_value();
+  }));
+  CHECK(journaled(log) == expected);
+}
+
+TEST_CASE("journal: it closes as a log, with the leases that remain", "[journal]") {
+  Machine machine;
+  machine.join("earlier");
+  machine.crash_with_records();
+  // As if the crash had come before its manifest had the lease.
+  REQUIRE(Log::open(machine.path("earlier")));
+  machine.start();
+  REQUIRE(machine.open("earlier"));
+  REQUIRE(machine.journal->close());
+  CHECK(read_file(machine.path("journal") / "MANIFEST")[8] == 1);  // the version
+  CHECK_FALSE(fs::exists(machine.path("journal") / "0.ring"));
+  if (GENERATE(false, true)) {
+    machine.cut_power();
+    machine.start();
+  }
+  CHECK(journaled(machine.open("a").value()) == Values{"one", "two"});
 }
 
 TEST_CASE("journal: a copy from before a write-back is refused, although it has the lease",

@@ -11,7 +11,10 @@
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/child.hpp"
 #include "support/log_tools.hpp"
+#include "support/mounts.hpp"
+#include "support/refuse_call.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/log.hpp"
@@ -78,6 +81,35 @@ TEST_CASE("system sync: an append waits for its bytes and for the name of their 
   forget_synced();
   REQUIRE(append_text(log, "2", {Ack::disk}));
   CHECK(was_synced(segment));
+}
+
+TEST_CASE("system sync: with ext4's fast_commit, a file's sync forces a full commit",
+          "[log][linux]") {
+  const TempDir directory;
+  const bool fast_commit = GENERATE(true, false);
+  const bool old_kernel = GENERATE(true, false);
+  CAPTURE(fast_commit, old_kernel);
+  test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
+    const test::Ext4 disk(directory.path() / "image", directory.path() / "mount");
+    if (!test::leave_mounts() ||
+        !disk.make("16M", fast_commit ? "-O fast_commit" : "-O ^fast_commit") || !disk.mount() ||
+        (old_kernel && !test::refuse_call(SYS_ioctl, ENOTTY)))
+      return test::cannot_mount;
+    const auto storage = open_file_storage(disk.path(), false).value();
+    const auto file = storage->open("file", OpenMode::create).value();
+    for (std::uint64_t block = 0; block < 3; ++block) {
+      forget_synced();
+      if (!file->write_at({block * 4096}, bytes("new")) || !file->sync()) return 1;
+      if (was_synced(disk.path()) != fast_commit) return 2;
+    }
+    return 0;
+  });
+  const int status = child.wait();
+  if (status == test::cannot_mount) {
+    WARN("skipped: this needs root, a loop device and mkfs.ext4");
+    return;
+  }
+  CHECK(status == 0);
 }
 
 TEST_CASE("directory name: is durable once the directory is made", "[log][open]") {

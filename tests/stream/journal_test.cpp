@@ -24,6 +24,25 @@ TEST_CASE("journal: a partition is durable without a sync of its own, unless it 
   CHECK(rig.read() == values);
 }
 
+TEST_CASE("journal: a broker can turn direct I/O off, and reports it") {
+  struct Report final : Logger {
+    LogLevel level() const noexcept override { return LogLevel::info; }
+    void log(const LogEvent& event) override {
+      if (event.name == "journal_direct_io")
+        is_off = std::get<std::string_view>(event.fields[1].value) == "off";
+    }
+    std::atomic<bool> is_off{false};
+  };
+  const auto report = std::make_shared<Report>();
+  const bool direct_io = GENERATE(true, false);
+  Rig rig([&](BrokerOptions& options) {
+    options.journal_direct_io = direct_io;
+    options.logger = report;
+  });
+  produce_until_journaled(rig);
+  CHECK(report->is_off == !direct_io);
+}
+
 TEST_CASE("journal: a volume that is not a directory has none") {
   const auto volume = make_memory_volume();
   Broker broker = Broker::open(volume).value();

@@ -63,6 +63,10 @@ int varve_journal_close(varve_journal* journal);
 /* Syncs the open logs' files, and deletes their entries. Errors: NO_SPACE, FAILED, an errno. */
 int varve_journal_write_back(varve_journal* journal);
 
+/* Returns 1 if shared syncs use direct I/O: the setting direct_io is on, and the file system accepts
+ * it. Returns 0 otherwise, for NULL, and until a log depends on the journal. */
+int varve_journal_uses_direct_io(const varve_journal* journal);
+
 /* Drops the entries of a log that was deleted after a crash. If it was only moved, it loses its last
  * records. Errors: INVALID_ARGUMENT (no such log is missing), those of varve_journal_write_back. */
 int varve_journal_release_missing(varve_journal* journal, const char* log_directory);

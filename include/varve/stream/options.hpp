@@ -177,6 +177,9 @@ struct BrokerOptions {
   std::uint32_t node_partitions_max = 0;
 
   DiskLimits disk{};
+
+  // JournalOptions::direct_io of the broker's journal.
+  bool journal_direct_io = true;
 };
 
 // Three quarters of the limit of the process's cgroup or of the machine's memory, whichever is less,

@@ -66,6 +66,7 @@ void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_count("broker.threads", broker.threads);
   settings.add_duration("broker.flush_delay", broker.flush_delay, {});
   settings.add_size("broker.journal_bytes", broker.journal_bytes);
+  settings.add_bool("broker.journal_direct_io", broker.journal_direct_io);
   settings.add_size("disk.bytes_max", broker.disk.bytes_max);
   settings.add_choice(
       "disk.when_full", broker.disk.when_full,

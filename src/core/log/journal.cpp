@@ -221,4 +221,6 @@ Result<void> Journal::close() { return impl_->here() ? impl_->close() : Result<v
 
 Metrics Journal::metrics() const noexcept { return impl_->store.metrics(); }
 
+bool Journal::uses_direct_io() const noexcept { return impl_->store.uses_direct_io(); }
+
 }  // namespace varve::inline v0

@@ -358,7 +358,7 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
   report = recovered.report;
   if (journal_damage) report.lost.push_back(*journal_damage);
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
-  follower = std::make_shared<Follower>(*core);
+  follower = std::make_shared<Follower>(*core, view);
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
   if (core->options.background == Background::thread)

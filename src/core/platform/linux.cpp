@@ -2,16 +2,22 @@
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <climits>
+#include <cstdio>
+#include <cstring>
+#include <string_view>
 #include <thread>
 
 #include "platform/platform.hpp"
@@ -31,6 +37,37 @@ timespec to_timespec(std::chrono::nanoseconds time) noexcept {
   result.tv_sec = static_cast<time_t>(count / 1'000'000'000);
   result.tv_nsec = static_cast<long>(count % 1'000'000'000);
   return result;
+}
+
+// From the superblock, through EXT4_IOC_GET_TUNE_SB_PARAM of Linux 6.18.
+std::optional<bool> has_fast_commit_feature(int fd) noexcept {
+  using Parameters = std::array<std::uint32_t, 58>;
+  constexpr std::size_t compatible_features = 16;
+  constexpr std::uint32_t fast_commit = 0x400;
+  Parameters parameters{};
+  // The type of the request differs between the ioctl() of glibc and that of musl.
+  if (::syscall(SYS_ioctl, fd, _IOR('f', 45, Parameters), &parameters) != 0) return std::nullopt;
+  return (parameters[compatible_features] & fast_commit) != 0;
+}
+
+// The file system's statistics of fast commits are all zero without that feature.
+bool has_counted_fast_commits(int fd) noexcept {
+  struct stat status {};
+  if (::fstat(fd, &status) != 0) return false;
+  std::array<char, 128> path{};
+  std::array<char, 1024> text{};
+  (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
+                      minor(status.st_dev));
+  if (::readlink(path.data(), text.data(), text.size() - 1) <= 0) return false;
+  const char* const device = std::strrchr(text.data(), '/');
+  if (device == nullptr) return false;
+  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4%.64s/fc_info", device);
+  const int file = ::open(path.data(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const ssize_t size = ::read(file, text.data(), text.size());
+  ::close(file);
+  const std::string_view counts(text.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  return counts.find_first_of("123456789") != std::string_view::npos;
 }
 
 }  // namespace
@@ -122,6 +159,15 @@ bool is_copy_on_write(int fd) noexcept {
   return type == btrfs || type == zfs || type == bcachefs;
 }
 
+bool has_fast_commit(int fd) noexcept {
+  constexpr std::uint32_t ext4 = 0xEF53;
+  struct statfs status {};
+  if (::fstatfs(fd, &status) != 0 || static_cast<std::uint32_t>(status.f_type) != ext4)
+    return false;
+  const std::optional<bool> feature = has_fast_commit_feature(fd);
+  return feature ? *feature : has_counted_fast_commits(fd);
+}
+
 std::chrono::nanoseconds change_time(const struct stat& status) noexcept {
   return std::chrono::seconds(status.st_ctim.tv_sec) +
          std::chrono::nanoseconds(status.st_ctim.tv_nsec);
@@ -145,6 +191,10 @@ int populate(std::byte* begin, std::size_t size, bool writable) noexcept {
 
 void prefer_large_pages(std::byte* begin, std::size_t size) noexcept {
   (void)::madvise(begin, size, MADV_HUGEPAGE);
+}
+
+int exclude_from_fork(std::byte* begin, std::size_t size) noexcept {
+  return ::madvise(begin, size, MADV_DONTFORK);
 }
 
 bool may_be_resident(std::byte* page) noexcept {

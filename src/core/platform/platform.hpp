@@ -69,6 +69,11 @@ extern const int direct_io_flag;
 ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
 
 bool is_copy_on_write(int fd) noexcept;
+
+// Whether the file system is known to be ext4 with fast_commit. Before Linux 6.18 that shows only once
+// a sync has had to commit metadata.
+bool has_fast_commit(int fd) noexcept;
+
 std::chrono::nanoseconds change_time(const struct stat& status) noexcept;
 
 // dup2(2) with close-on-exec, for a child between fork and exec.
@@ -88,6 +93,9 @@ bool may_be_resident(std::byte* page) noexcept;
 
 // A hint for private anonymous memory that was not touched yet.
 void prefer_large_pages(std::byte* begin, std::size_t size) noexcept;
+
+// Keeps a child from inheriting the range. It may do nothing where there is no direct I/O.
+int exclude_from_fork(std::byte* begin, std::size_t size) noexcept;
 
 // Frees private anonymous pages, which then read as zeros.
 int zero_pages(std::byte* begin, std::size_t size) noexcept;

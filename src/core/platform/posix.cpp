@@ -158,6 +158,8 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
   return 0;
 }
 
+bool has_fast_commit(int /*fd*/) noexcept { return false; }
+
 bool is_copy_on_write([[maybe_unused]] int fd) noexcept {
 #ifdef __APPLE__
   struct statfs status {};
@@ -182,6 +184,8 @@ int populate(std::byte* /*begin*/, std::size_t /*size*/, bool /*writable*/) noex
 }
 
 void prefer_large_pages(std::byte* /*begin*/, std::size_t /*size*/) noexcept {}
+
+int exclude_from_fork(std::byte* /*begin*/, std::size_t /*size*/) noexcept { return 0; }
 
 bool may_be_resident(std::byte* /*page*/) noexcept { return true; }
 

@@ -92,6 +92,7 @@ Result<void> Follower::adopt(Recovered recovered) {
   core_.segments.forget(gone);
   publish_marks();
   generation_ = manifest.generation;
+  if (manifest.journal.lease != lease_) journal_damage_.reset();
   return {};
 }
 
@@ -146,6 +147,18 @@ Result<void> Follower::refresh_structure() {
   const std::lock_guard lock(mutex_);
   reloaded_ = {};
   return catch_up();
+}
+
+Result<void> Follower::refresh_end() {
+  const std::lock_guard lock(mutex_);
+  // A replica that was idle keeps its lease when it is recovered.
+  if (journal_damage_ && core_.storage->has_running_writer()) {
+    reloaded_ = {};
+    journal_damage_.reset();
+  }
+  VARVE_TRY(catch_up());
+  if (journal_damage_) return journal_refusal(*journal_damage_);
+  return {};
 }
 
 Deadline Follower::close_removed() {

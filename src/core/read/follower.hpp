@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 
+#include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -20,7 +21,8 @@ namespace varve::inline v0::detail {
 class Follower final : public Refresher {
  public:
   // `core` outlives the follower, which it owns.
-  explicit Follower(LogCore& core) : core_(core) {}
+  explicit Follower(LogCore& core, const ReplayedView& view = {})
+      : core_(core), lease_(view.lease), journal_damage_(view.damage) {}
 
   // Takes over what opening found: the list of segments, and where to go on. On an error nothing is
   // taken over.
@@ -29,6 +31,7 @@ class Follower final : public Refresher {
   // Takes in what has appeared since the last call. Any thread.
   Result<void> refresh() override;
   Result<void> refresh_structure() override;
+  Result<void> refresh_end() override;
   void pause(std::uint64_t end, std::chrono::microseconds longest) override;
 
   // Closes the segments that the writer has removed since, but for those that somebody reads, even
@@ -60,6 +63,8 @@ class Follower final : public Refresher {
   std::uint64_t generation_ = 0;       // of the manifest that was last read
   std::uint64_t next_segment_id_ = 0;  // by that manifest
   bool replaced_ = false;              // the files are no longer those of the log that was opened
+  const std::uint64_t lease_;          // when it was opened
+  std::optional<Damage> journal_damage_;  // until the log no longer needs that lease
   std::uint32_t epoch_ = 0;
   LogEnd end_{};
   std::uint64_t durable_position_ = 0;

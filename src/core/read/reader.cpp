@@ -87,7 +87,7 @@ bool Reader::Impl::update_list() {
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
   Result<void> refreshed;
-  if (core_->refresher) refreshed = core_->refresher->refresh();
+  if (core_->refresher) refreshed = core_->refresher->refresh_end();
   const std::uint64_t committed = core_->marks.committed.load(std::memory_order_acquire);
   // The list after the mark: it then holds the segment of every offset below the mark.
   const std::uint64_t end = core_->visible_end(options_.visible);
@@ -97,7 +97,8 @@ Result<bool> Reader::Impl::see() {
   cursor_.set_limit(options_.until ? std::min(end, options_.until->value) : end,
                     sees_uncommitted ? committed : ~std::uint64_t{0});
   if (!cursor_.at_limit()) return true;
-  if (!refreshed) return refreshed.error();  // only now: what is known is readable all the same
+  // Only now, and not below the end: what is known is readable all the same.
+  if (!refreshed && !(options_.until && options_.until->value < end)) return refreshed.error();
   if (next() > core_->marks.end.load(std::memory_order_acquire) && !at_until())
     return out_of_range();
   return false;

@@ -8,13 +8,13 @@ target_sources(
   checksum_avx2.cpp
   checksum_avx512.cpp
   clock.cpp
+  direct_buffer.cpp
   dispose.cpp
   doorbell.cpp
   error.cpp
   event_count.cpp
   event_table.cpp
   handler_queue.cpp
-  large_pages.cpp
   open_segments.cpp
   process.cpp
   result.cpp

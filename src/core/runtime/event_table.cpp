@@ -41,6 +41,7 @@ constexpr EventInfo all_events[] = {
     info(all::no_space),
     info(all::background_failed),
     info(all::journal_keeps_records),
+    info(all::journal_direct_io),
     info(all::failed),
     info(all::closed),
     info(all::close_failed),

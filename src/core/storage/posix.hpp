@@ -67,6 +67,8 @@ struct Directory final : IdleDescriptors::Holder {
   bool copy_on_write = false;
   pid_t process = ::getpid();               // that opened it
   mutable std::atomic<bool> locked{false};  // the writer's lock uses `fd`
+  mutable std::atomic<bool> has_fast_commit{false};
+  mutable std::atomic<std::uint64_t> file_syncs{0};  // until it is known to have that
   mutable IdleDescriptors idle;
   struct stat closed_as {};
 

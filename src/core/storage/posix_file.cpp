@@ -7,17 +7,27 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <limits>
 #include <utility>
 
 #include "storage/free_space.hpp"
 #include "storage/sigbus_guard.hpp"
+#include "varve/detail/base/direct_buffer.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
 
-constexpr std::size_t direct_alignment = 4096;
+// The kernel drops only the pages that lie wholly in the range. The largest has as many base pages
+// as a page table has entries.
+int drop_cache_around(const Descriptor& fd, Position position, std::size_t size) noexcept {
+  const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  const std::uint64_t largest = page_bytes * (page_bytes / sizeof(std::uint64_t));
+  const std::uint64_t begin = position.value / largest * largest;
+  const std::uint64_t end = (position.value + size + largest - 1) / largest * largest;
+  return platform::drop_cache(fd.get(), static_cast<off_t>(begin), static_cast<off_t>(end - begin));
+}
 
 // Beyond RLIMIT_FSIZE the kernel sends SIGXFSZ, which ends a host that does not expect it.
 Result<void> check_limit(std::uint64_t end, const std::string& path, std::string_view action) {
@@ -145,6 +155,21 @@ class FileMapping final : public StorageMapping {
 
 }  // namespace
 
+// With ext4's fast_commit, a sync beside that of another file can return before the file's new blocks
+// are durable. The sync of a directory makes a full commit.
+Result<void> PosixFile::force_full_commit() const {
+  const Directory& directory = *directory_;
+  if (!directory.has_fast_commit) {
+    // Older kernels may reveal it late, so this asks again, less and less often.
+    if (!std::has_single_bit(++directory.file_syncs) || !platform::has_fast_commit(fd_.get()))
+      return {};
+    directory.has_fast_commit = true;
+  }
+  if (retry([&] { return platform::sync_directory(directory.fd.get()); }) != 0)
+    return failure(path_, "sync");
+  return {};
+}
+
 // A second descriptor, because O_DIRECT on the first would disturb its other readers. None is
 // returned where the file system refuses or the name stands for another file by now.
 Descriptor PosixFile::open_direct(int access) const {
@@ -161,15 +186,21 @@ Descriptor PosixFile::open_direct(int access) const {
 Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byte> out) const {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   const Descriptor direct = open_direct(O_RDONLY);
+  // The application may fork meanwhile, so the device must not write to `out`.
+  constexpr std::size_t buffer_bytes_max = 2u << 20;
+  DirectBuffer buffer;
+  if (direct && !out.empty()) buffer = DirectBuffer(std::min(out.size(), buffer_bytes_max));
   std::size_t done = 0;
   while (direct && done < out.size()) {
-    const auto got = read_some(direct, position + done, out.subspan(done));
+    const std::span piece(buffer.data(), std::min(buffer.size(), out.size() - done));
+    const auto got = read_some(direct, position + done, piece);
     if (!got) {
       if (errno == EINVAL) break;
       return failure(path_, "read from disk at " + std::to_string(position.value + done));
     }
+    std::copy_n(piece.data(), *got, out.data() + done);
     done += *got;
-    if (*got != 0 && *got % direct_alignment == 0) continue;
+    if (*got != 0 && *got % direct_io_alignment == 0) continue;
     // Only the end of the file excuses less than whole blocks.
     const auto end = size();
     if (!end) return end.error();
@@ -178,9 +209,7 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
                         path_ + ": read from disk at " + std::to_string(position.value + done));
   }
   if (done == out.size()) return done;
-  if (platform::drop_cache(fd_.get(), static_cast<off_t>(position.value),
-                           static_cast<off_t>(out.size())) != 0)
-    return failure(path_, "drop the cache");
+  if (drop_cache_around(fd_, position, out.size()) != 0) return failure(path_, "drop the cache");
   return read_at(position, out);
 }
 
@@ -209,12 +238,18 @@ Result<void> PosixFile::write_at(Position position, Bytes data) {
   return write_through(fd_, position, data);
 }
 
+bool PosixFile::has_direct_io() const {
+  const auto use = directory_->try_use();
+  if (!use || !writable_) return false;
+  std::call_once(opened_direct_, [this] { direct_ = open_direct(O_WRONLY); });
+  return direct_ && !refuses_direct_;
+}
+
 // Some file systems accept O_DIRECT when a file is opened, and refuse it or this alignment later.
 Result<void> PosixFile::write_uncached(Position position, Bytes data) {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   VARVE_TRY(check_writable("write"));
-  std::call_once(opened_direct_, [this] { direct_ = open_direct(O_WRONLY); });
-  if (direct_ && !refuses_direct_) {
+  if (has_direct_io()) {
     auto written = write_through(direct_, position, data);
     if (written || written.error().code() != std::errc::invalid_argument) return written;
     refuses_direct_ = true;

@@ -53,6 +53,7 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   Result<std::size_t> read_cached(Position position, std::span<std::byte> out) const override;
   Result<void> write_at(Position position, Bytes data) override;
   Result<void> write_uncached(Position position, Bytes data) override;
+  bool has_direct_io() const override;
   Result<void> write_zeros(Position begin, Position end) override;
   Result<void> allocate(std::uint64_t size) override;
   Result<void> resize(std::uint64_t size) override;
@@ -69,7 +70,7 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   Result<void> sync() override {
     VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (retry([&] { return platform::sync_data(fd_.get()); }) != 0) return failure(path_, "sync");
-    return {};
+    return force_full_commit();
   }
 
   void release(Position begin, Position end) noexcept override {
@@ -115,6 +116,7 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
     if (fd_ && from == present_name_) present_name_ = to;
   }
 
+  Result<void> force_full_commit() const;
   Descriptor open_direct(int access) const;
   Result<void> write_through(const Descriptor& fd, Position position, Bytes data);
   Result<void> check_writable(std::string_view action) const;
@@ -125,8 +127,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   std::string path_;
   Descriptor fd_;
   bool writable_;
-  std::once_flag opened_direct_;
-  Descriptor direct_;  // for write_uncached(); invalid where there is no direct I/O
+  mutable std::once_flag opened_direct_;
+  mutable Descriptor direct_;  // for write_uncached(); invalid where there is no direct I/O
   std::atomic<bool> refuses_direct_{false};
   bool closes_ = false;  // when idle, because it is mapped for writing
   std::string present_name_;

@@ -39,6 +39,7 @@ Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   JournalOptions options;
   if (is_on) options.write_back_bytes = context.options.journal_bytes;
   options.enabled = [&context, is_on] { return is_on && context.supports(Feature::journal); };
+  options.direct_io = context.options.journal_direct_io;
   options.logger = context.options.logger;
   const auto meter = std::make_shared<JournalMeter>(context.disk);
   auto opened = storage ? Journal::open(make_metered_storage(*storage, meter), std::move(options))

@@ -31,6 +31,7 @@ class MeteredFile final : public ForwardingFile {
     return grow_to(position.value + data.size(),
                    [&] { return inner_.write_uncached(position, data); });
   }
+  bool has_direct_io() const override { return inner_.has_direct_io(); }
   Result<void> resize(std::uint64_t length) override {
     charged_ = std::min(charged_.load(), length);
     return ForwardingFile::resize(length);

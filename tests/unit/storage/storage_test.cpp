@@ -1,10 +1,7 @@
 // The storages that varve ships keep the contract; and what only files in a directory can do wrong.
 
 #include <fcntl.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -22,6 +19,7 @@
 #include <vector>
 
 #include "support/child.hpp"
+#include "support/refuse_call.hpp"
 #include "support/storage_contract.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
@@ -36,6 +34,7 @@ using test::make_file;
 using test::names_of;
 using test::open_file;
 using test::read_text;
+using test::refuse_call;
 using test::size_of;
 using test::store_text;
 using test::TempDir;
@@ -262,20 +261,6 @@ TEST_CASE("storage: a file-size limit is no_space and no signal", "[storage][fil
   });
   CAPTURE(status);
   CHECK(exited_with(status, 0));
-}
-
-// From here on the kernel answers a system call with an error, as an older one would.
-bool refuse_call(unsigned number, unsigned error) {
-  constexpr auto load = static_cast<std::uint16_t>(BPF_LD | BPF_W | BPF_ABS);
-  constexpr auto jump = static_cast<std::uint16_t>(BPF_JMP | BPF_JEQ | BPF_K);
-  constexpr auto answer = static_cast<std::uint16_t>(BPF_RET | BPF_K);
-  std::array<sock_filter, 4> filter{{{load, 0, 0, offsetof(seccomp_data, nr)},
-                                     {jump, 0, 1, number},
-                                     {answer, 0, 0, SECCOMP_RET_ERRNO | error},
-                                     {answer, 0, 0, SECCOMP_RET_ALLOW}}};
-  const sock_fprog program{filter.size(), filter.data()};
-  return ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
-         ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
 }
 
 TEST_CASE("storage: room is made without fallocate too", "[storage][file]") {

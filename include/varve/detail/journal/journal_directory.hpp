@@ -1,8 +1,7 @@
 // JournalDirectory: the locked directory of a journal, which holds either a log or a ring.
 //
-// A journal is a log (version 1) until a lease needs the ring, and becomes an empty log again when it
-// is closed without leases. Earlier releases can open it in that state. Replacing MANIFEST commits
-// either change.
+// A journal is a log (version 1) until a lease needs the ring, and becomes a log again when it is
+// closed. Earlier releases can open it in that state. Replacing MANIFEST commits either change.
 #pragma once
 
 #include <chrono>
@@ -15,6 +14,7 @@
 
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/journal/staged_log.hpp"
 #include "varve/detail/journal/stored_journal.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/forwarding_storage.hpp"
@@ -51,7 +51,7 @@ class JournalDirectory {
   Result<Metrics> recover_log(LeaseTable& leases) {
     if (lacks_manifest() && has_ring_files())
       return Error(Errc::corrupt, "MANIFEST: the file is missing");
-    VARVE_TRY_ASSIGN(Log log, open_log());
+    VARVE_TRY_ASSIGN(Log log, open_log(storage_));
     const auto scanned = scan_leases(log, leases);
     const bool is_known = storage_->stat(journal_name).has_value();
     if (!scanned && !is_known && scanned.error() == Errc::unsupported_format)
@@ -82,16 +82,13 @@ class JournalDirectory {
   // Durably releases these leases, and with `empties` deletes all records. Returns the log's metrics.
   Result<Metrics> release_in_log(std::span<const std::uint64_t> ids, bool empties) {
     close_reader();
-    VARVE_TRY_ASSIGN(Log log, open_log());
+    VARVE_TRY_ASSIGN(Log log, open_log(storage_));
     if (empties) {
       VARVE_TRY_ASSIGN(const Offset end, log.roll());
       VARVE_TRY(log.truncate_prefix(end));
       return close_log(log);
     }
-    for (const std::uint64_t id : ids) {
-      const JournalKey key = journal_key({JournalKind::release, id});
-      VARVE_TRY(log.append(Record{Bytes(key), Bytes()}, {.ack = Ack::os}));
-    }
+    for (const std::uint64_t id : ids) VARVE_TRY(append(log, {JournalKind::release, id}));
     VARVE_TRY(log.sync());
     return close_log(log);
   }
@@ -112,18 +109,18 @@ class JournalDirectory {
   // The ring's manifest must be durable.
   Result<void> remove_log_files() {
     close_reader();
-    return remove_files([](std::string_view name) {
-      return is_varve_name(name) && !is_ring_file(name) && name != manifest_name &&
-             name != lock_name && name != journal_name;
-    });
+    return remove_files(is_journal_log_file);
   }
 
-  // Replaces the ring with an empty log.
-  Result<void> commit_empty_log(Offset end) {
+  // Replaces the ring with a log that begins at `first`. It has the records that fill(append) passes
+  // to append(JournalRecord), which returns their offsets. After an error either one is the journal.
+  template <class Fill>
+  Result<void> commit_log(Offset first, const Fill& fill) {
     VARVE_TRY(remove_log_files());
-    VARVE_TRY(sync_names());
-    return store_manifest(*storage_,
-                          new_manifest({.first_offset = end, .environment = environment_}));
+    const auto manifest = stage_log(first, fill);
+    if (manifest) return store_manifest(*storage_, *manifest);
+    (void)remove_log_files();  // the disk may be full
+    return manifest.error();
   }
 
   // Fails if another program has deleted a file, whose records would be lost in a crash. Looks about
@@ -151,9 +148,6 @@ class JournalDirectory {
     Result<std::unique_ptr<StorageLock>> lock() override { return std::make_unique<StorageLock>(); }
   };
 
-  static bool is_ring_file(std::string_view name) {
-    return name == ring_names[0] || name == ring_names[1] || name == ring_proof_name;
-  }
   bool lacks_manifest() const {
     const auto status = storage_->stat(manifest_name);
     return !status && is_missing(status.error());
@@ -168,14 +162,34 @@ class JournalDirectory {
                                " was deleted or replaced while the journal was open"};
   }
 
-  Result<Log> open_log() {
+  static Result<Offset> append(Log& log, const JournalRecord& record) {
+    const JournalKey key = journal_key(record);
+    return log.append(Record{Bytes(key), record.data}, {.ack = Ack::os});
+  }
+
+  // Writes and syncs all files of the log but its manifest, which it returns.
+  template <class Fill>
+  Result<Manifest> stage_log(Offset first, const Fill& fill) {
+    const auto staged = std::make_shared<StagedLog>(storage_);
+    VARVE_TRY_ASSIGN(Log log, open_log(staged, first));
+    VARVE_TRY(fill([&](const JournalRecord& record) { return append(log, record); }));
+    VARVE_TRY(log.close());
+    VARVE_TRY(sync_names());
+    VARVE_TRY_ASSIGN(auto manifest, load_manifest(*staged));
+    if (!manifest) return deleted(manifest_name);
+    return *std::move(manifest);
+  }
+
+  // `first` applies to a new log.
+  Result<Log> open_log(const std::shared_ptr<StorageBackend>& storage, Offset first = {}) {
     Options options;
+    options.first_offset = first;
     options.segment_bytes = 68u << 20;  // the most that earlier releases used
     options.batch_bytes_max = 3u << 20;
     options.reserve_bytes = 16u << 10;
     options.background = Background::manual;
     options.environment = environment_;
-    return Log::open(std::make_shared<LockedStorage>(storage_), std::move(options));
+    return Log::open(std::make_shared<LockedStorage>(storage), std::move(options));
   }
 
   static Result<Metrics> close_log(Log& log) {

@@ -40,6 +40,7 @@ class JournalStore {
   const JournalOptions& options() const noexcept { return options_; }
   const StorageBackend& storage() const noexcept { return *storage_; }
   Metrics metrics() const noexcept { return writer_.metrics(); }
+  bool uses_direct_io() const noexcept { return writer_.uses_direct_io(); }
 
   bool is_enabled() const { return !options_.enabled || options_.enabled(); }
   bool accepts() const noexcept { return !stopped_ && grown_bytes_ / 2 < limit_bytes_; }

@@ -2,12 +2,14 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <span>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -36,7 +38,8 @@ class JournalWriter {
     RingContents found;
     if (ring_id) {
       VARVE_TRY(storage->sync_names());  // the conversion may have been killed before that
-      VARVE_TRY_ASSIGN(ring_, RingWriter::resume(*storage, *ring_id, reserve_bytes(), found));
+      VARVE_TRY_ASSIGN(ring_, RingWriter::resume(*storage, *ring_id, ring_options(), found));
+      note_direct_io();
       (void)directory_->remove_log_files();
       count([](Metrics&) {});
     } else {
@@ -66,6 +69,8 @@ class JournalWriter {
     const std::lock_guard lock(metrics_mutex_);
     return metrics_;
   }
+
+  bool uses_direct_io() const noexcept { return uses_direct_io_; }  // any thread
 
   // Any thread, but not beside convert(), erase_free_file() of their file, or close().
   Result<void> read(std::span<const RecordPlace> places, const FramesVisitor& visit) const {
@@ -105,31 +110,24 @@ class JournalWriter {
       return committed.error();
     }
     ring_ = *std::move(ring);
-    leases_.update([&](LeaseTable& table) {
-      for (auto& [id, lease] : copied) {
-        const auto found = table.find(id);
-        found->second.frames = std::move(lease.frames);
-        found->second.is_stored = true;
-      }
-    });
-    released_.clear();
+    take_places(copied);
     count([](Metrics&) {});
     (void)directory_->remove_log_files();
+    note_direct_io();
     return {};
   }
 
-  // Releases the lock. Without leases, it leaves a directory that earlier releases can open.
+  // Releases the lock. If it can, it leaves a log, which earlier releases can open.
   Result<void> close() {
     if (closed_) return failure_.happened() ? Result<void>(failure_.answer()) : Result<void>();
     auto closed = keep_failure([&]() -> Result<void> {
       VARVE_TRY(check_usable());
-      if (!ring_ || leases_.size() != 0) return sync();
-      if (!directory_->commit_empty_log(ring_->offsets().end)) return {};  // either one is valid
-      ring_.reset();
-      (void)directory_->remove_ring_files();
+      if (!ring_ || leases_.size() != 0) VARVE_TRY(sync());
+      if (ring_) convert_to_log();
       return {};
     });
     closed_ = true;
+    uses_direct_io_ = false;
     directory_->unlock();
     return closed;
   }
@@ -151,7 +149,7 @@ class JournalWriter {
     std::erase_if(ids, is_stored);
     const auto commit_round = [this] { return commit(Commit::ordinary); };
     for (const std::uint64_t one : ids)
-      VARVE_TRY(copy_lease(one, *ring_, ring_->offsets().end.value, commit_round));
+      VARVE_TRY(copy_lease(one, ring_->offsets().end.value, adder(*ring_, commit_round)));
     VARVE_TRY(commit_round());
     return {};
   }
@@ -178,7 +176,7 @@ class JournalWriter {
       return commit(Commit::carry);
     };
     for (; !ids.empty() && !committed; ids = ids.subspan(1))
-      VARVE_TRY(copy_lease(ids.front(), *ring_, cut, commit_round));
+      VARVE_TRY(copy_lease(ids.front(), cut, adder(*ring_, commit_round)));
     VARVE_TRY(commit_round());
     return {};
   }
@@ -202,10 +200,53 @@ class JournalWriter {
 
   EventLog event_log() const { return {options_.logger.get(), directory_->storage().describe()}; }
 
-  // By default, enough for the lease records of several thousand logs.
-  std::uint64_t reserve_bytes() const noexcept {
-    return whole_pages(
-        std::clamp<std::uint64_t>(options_.write_back_bytes / 256, 16u << 10, 1u << 20));
+  RingOptions ring_options() const noexcept {
+    // By default, enough for the lease records of several thousand logs.
+    const auto reserve =
+        std::clamp<std::uint64_t>(options_.write_back_bytes / 256, 16u << 10, 1u << 20);
+    return {whole_pages(reserve), options_.direct_io};
+  }
+
+  // A file system may refuse direct I/O only at the first such write.
+  void note_direct_io() noexcept {
+    (void)guarded([&] {
+      uses_direct_io_ = ring_->uses_direct_io();
+      std::string_view state = options_.direct_io ? "unavailable" : "off";
+      if (uses_direct_io_) state = "on";
+      if (std::exchange(reported_direct_io_, state) != state)
+        event_log().write(events::journal_direct_io, state);
+    });
+  }
+
+  // After a conversion, which has stored all leases and no released one.
+  void take_places(LeaseTable& copied) {
+    leases_.update([&](LeaseTable& table) {
+      for (auto& [id, lease] : copied) {
+        const auto found = table.find(id);
+        found->second.frames = std::move(lease.frames);
+        found->second.is_stored = true;
+      }
+    });
+    released_.clear();
+  }
+
+  // Replaces the ring with a log that has the same leases and frames. If that fails, both are valid.
+  void convert_to_log() {
+    const Offset first = ring_->offsets().end;
+    LeaseTable copied;
+    const auto fill = [&](const auto& append) -> Result<void> {
+      const auto add = [&](const JournalRecord& record) -> Result<void> {
+        VARVE_TRY_ASSIGN(const Offset offset, append(record));
+        note_journal_record(copied, record, {.offset = offset.value});
+        return {};
+      };
+      for (const std::uint64_t id : leases_.ids()) VARVE_TRY(copy_lease(id, first.value, add));
+      return {};
+    };
+    if (!directory_->commit_log(first, fill)) return;
+    take_places(copied);
+    ring_.reset();
+    (void)directory_->remove_ring_files();
   }
 
   // Calls change(Metrics&), and updates the gauges from the ring.
@@ -263,21 +304,25 @@ class JournalWriter {
       metrics.sync_time.sum_nanoseconds +=
           static_cast<std::uint64_t>(std::chrono::nanoseconds(took).count());
     });
+    note_direct_io();
     return committed;
   }
 
-  // Adds the lease's frames from below `cut` to the next round of `to`, and then a lease record that
-  // needs nothing from below `cut`. Calls commit_round() whenever the round is full.
+  // Adds records to the next round of `to`, and calls commit_round() whenever that is full.
   template <class CommitRound>
-  Result<void> copy_lease(std::uint64_t id, RingWriter& to, std::uint64_t cut,
-                          const CommitRound& commit_round) {
-    const auto lease = leases_.find(id, cut);
-    if (!lease) return {};
-    const auto add = [&](const JournalRecord& record) -> Result<void> {
+  static FramesVisitor adder(RingWriter& to, const CommitRound& commit_round) {
+    return [&to, &commit_round](const JournalRecord& record) -> Result<void> {
       to.round().add(record);
       if (to.round().is_full()) VARVE_TRY(commit_round());
       return {};
     };
+  }
+
+  // Adds the lease's frames from below `cut`, and then a lease record that needs nothing from below
+  // `cut`.
+  Result<void> copy_lease(std::uint64_t id, std::uint64_t cut, const FramesVisitor& add) const {
+    const auto lease = leases_.find(id, cut);
+    if (!lease) return {};
     // An interrupted write-back leaves records twice.
     std::set<std::pair<JournalKey, std::size_t>> copied;
     VARVE_TRY(read(lease->frames, [&](const JournalRecord& record) {
@@ -297,14 +342,14 @@ class JournalWriter {
     const Offset first{metrics().end_offset};
     VARVE_TRY_ASSIGN(auto ring, RingWriter::create(directory_->storage(),
                                                    random_bits(options_.environment.get()), first,
-                                                   reserve_bytes()));
+                                                   ring_options()));
     const auto commit_round = [&] {
       return ring->commit(Commit::ordinary, [&](const auto& record, const auto& place) {
         note_journal_record(copied, record, place);
       });
     };
     for (const std::uint64_t id : leases_.ids())
-      VARVE_TRY(copy_lease(id, *ring, first.value, commit_round));
+      VARVE_TRY(copy_lease(id, first.value, adder(*ring, commit_round)));
     VARVE_TRY(commit_round());
     return ring;
   }
@@ -316,6 +361,8 @@ class JournalWriter {
   std::vector<std::uint64_t> released_;  // not durably yet; a ring has them in its next round
   Failure failure_;
   bool closed_ = false;
+  std::atomic<bool> uses_direct_io_{false};
+  std::string_view reported_direct_io_;
   mutable std::mutex metrics_mutex_;
   Metrics metrics_;
 };

@@ -39,13 +39,14 @@ class CompletedStorage final : public ForwardingStorage {
 struct ReplayedView {
   std::shared_ptr<StorageBackend> storage{};  // the original, unless it lacks frames
   std::optional<Damage> damage{};             // the journal is missing or damaged
+  std::uint64_t lease = 0;
 
   // See JournaledFrames::load.
   static Result<ReplayedView> of(const std::shared_ptr<StorageBackend>& storage,
                                  const JournalStore* open = nullptr) {
     VARVE_TRY_ASSIGN(auto frames, JournaledFrames::load(*storage, open));
     VARVE_TRY_ASSIGN(auto copies, frames.complete_in_memory(*storage));
-    ReplayedView view{storage, frames.damage()};
+    ReplayedView view{storage, frames.damage(), frames.lease()};
     if (copies)
       view.storage =
           std::make_shared<CompletedStorage>(storage, std::move(frames), std::move(copies));

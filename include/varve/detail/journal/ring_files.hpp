@@ -25,6 +25,11 @@ Result<void> sync_once(const Sync& sync) noexcept {
   });
 }
 
+// How a read of a bad sector fails.
+inline bool is_unreadable(const Error& error) noexcept {
+  return error.code() == std::errc::io_error;
+}
+
 // Returns up to `size` bytes from the start of the file, or none if it is missing.
 inline Result<std::vector<std::byte>> read_file_start(StorageBackend& storage,
                                                       std::string_view name, std::size_t size) {
@@ -49,7 +54,9 @@ inline Result<std::optional<std::uint64_t>> read_ring_id(StorageBackend& storage
 
 // The sequence number of a round that is known to have been synced, or 0.
 inline Result<std::uint64_t> read_ring_proof(StorageBackend& storage, std::uint64_t ring_id) {
-  VARVE_TRY_ASSIGN(const auto file, read_file_start(storage, ring_proof_name, ring_proof_bytes));
+  auto read = read_file_start(storage, ring_proof_name, ring_proof_bytes);
+  if (!read && is_unreadable(read.error())) return std::uint64_t{0};
+  VARVE_TRY_ASSIGN(const auto file, std::move(read));
   if (file.size() != ring_proof_bytes) return std::uint64_t{0};
   const auto sequence = load_le<std::uint64_t>(file.data());
   return load_le<std::uint64_t>(file.data() + 8) == proof_check(ring_id, sequence) ? sequence : 0;

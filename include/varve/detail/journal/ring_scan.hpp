@@ -2,12 +2,16 @@
 //
 // A round is written only after the one before it was synced. So the header of round N proves all
 // earlier rounds durable, and the file PROOF usually proves the last one.
+//
+// An unreadable block is damage only if it has a round that counts, or may have one.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,6 +55,7 @@ class RingScanner {
     const std::uint64_t end = found_.last.header.sequence;
     found_.is_last_proven = durable >= end;
     if (durable > end) note_lost(end + 1, durable, found_.offsets.end);
+    if (found_.damage.empty() && !has_writer_) check_successors();
     if (found_.damage.empty()) {
       keep_complete_leases(found_.leases, found_.offsets.begin);
       if (newest > end && !has_writer_) note_torn(rounds_.back());
@@ -59,7 +64,10 @@ class RingScanner {
   }
 
  private:
-  // Reads ahead, and returns less than `size` only at the end of the file.
+  using Place = std::pair<std::uint32_t, std::uint64_t>;  // a file, and a position in it
+
+  // Reads ahead, and returns less than `size` only at the end of the file. What is unreadable is noted,
+  // and returned as zeros.
   Result<Bytes> read(std::uint32_t file, std::uint64_t position, std::size_t size) {
     constexpr std::size_t ahead_bytes = 256u << 10;
     if (file != window_file_ || position < window_position_ ||
@@ -70,7 +78,7 @@ class RingScanner {
           std::max(size, ahead_bytes), file_bytes - std::min(file_bytes, position)));
       if (buffer_.size() < wanted) buffer_.resize(wanted);
       VARVE_TRY_ASSIGN(const std::size_t got,
-                       ring_.file(file).read_at({position}, std::span(buffer_).first(wanted)));
+                       read_at_least({file, position}, std::span(buffer_).first(wanted), size));
       window_ = Bytes(buffer_).first(got);
       window_file_ = file;
       window_position_ = position;
@@ -79,10 +87,27 @@ class RingScanner {
     return rest.first(std::min(size, rest.size()));
   }
 
+  // Fills `out`, or only its first `size` bytes if it covers a bad sector.
+  Result<std::size_t> read_at_least(Place at, std::span<std::byte> out, std::size_t size) {
+    const StorageFile& file = ring_.file(at.first);
+    if (at < failed_begin_ || at >= failed_end_) {  // each failure may take seconds
+      auto all = file.read_at({at.second}, out);
+      if (all.has_value() || !is_unreadable(all.error())) return all;
+      failed_begin_ = at;
+      failed_end_ = {at.first, at.second + out.size()};
+    }
+    const auto needed = out.first(std::min(size, out.size()));
+    auto got = file.read_at({at.second}, needed);
+    if (got.has_value() || !is_unreadable(got.error())) return got;
+    unreadable_.insert(at);
+    std::ranges::fill(needed, std::byte{0});
+    return needed.size();
+  }
+
   // 0 if the file does not begin with a header.
   Result<std::uint64_t> first_sequence(std::uint32_t file) {
     std::array<std::byte, round_header_bytes> block{};
-    VARVE_TRY(ring_.file(file).read_at({0}, block));
+    VARVE_TRY(read_at_least({file, 0}, block, block.size()));
     return parse_round_header(block, ring_.id(), 0).value_or(RoundHeader()).sequence;
   }
 
@@ -185,6 +210,24 @@ class RingScanner {
                                  std::to_string(last) + " are damaged or missing"});
   }
 
+  // A power loss can set PROOF back, so a later round may have been acknowledged.
+  void check_successors() {
+    const PlacedRound& last = found_.last;
+    std::vector<Place> places{{last.file, last.end()}, {1 - last.file, 0}};
+    if (const PlacedRound& torn = rounds_.back(); torn.header.sequence > last.header.sequence) {
+      places.emplace_back(torn.file, torn.position + round_header_bytes);
+      places.emplace_back(torn.file, torn.end());
+    }
+    for (const auto& [file, position] : places) {
+      if (!unreadable_.contains({file, position})) continue;
+      found_.damage.push_back({std::string(ring_names[file]),
+                               {position},
+                               {round_up(position + 1, ring_block_bytes)},
+                               {found_.offsets.end, found_.offsets.end},
+                               "the disk cannot read what may be a synced round"});
+    }
+  }
+
   void note_torn(const PlacedRound& round) {
     found_.torn_round = round;
     found_.torn.push_back({std::string(ring_names[round.file]),
@@ -200,6 +243,9 @@ class RingScanner {
   bool has_writer_ = false;
   std::vector<PlacedRound> rounds_;  // with a valid header, by sequence number
   RingContents found_;
+  std::set<Place> unreadable_;  // where such reads began
+  Place failed_begin_{};        // of the last read ahead that failed
+  Place failed_end_{};
 
   std::vector<std::byte> buffer_;
   Bytes window_;

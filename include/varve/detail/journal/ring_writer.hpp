@@ -5,25 +5,33 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "varve/detail/journal/ring_scan.hpp"
 #include "varve/detail/journal/round_buffer.hpp"
 
 namespace varve::inline v0::detail {
 
+struct RingOptions {
+  // The space that each file keeps for a write-back, so that the ring can be trimmed on a full disk.
+  std::uint64_t reserve_bytes = 0;
+  bool direct_io = true;
+};
+
 // One thread at a time, except where noted. After an error that is not transient, only files() may
 // be used.
 class RingWriter {
  public:
-  // Creates the files. `reserve_bytes` is the space that each keeps for a write-back, so that the ring
-  // can be trimmed on a full disk. `storage` outlives the result.
+  // Creates the files. `storage` outlives the result.
   static Result<std::unique_ptr<RingWriter>> create(StorageBackend& storage, std::uint64_t id,
-                                                    Offset first, std::uint64_t reserve_bytes) {
+                                                    Offset first, RingOptions options) {
     VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::create));
-    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), reserve_bytes));
+    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), options));
     ring->next_ = ring->start_ = ring->lap_ = {1, first.value};
-    for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->allocate(file, reserve_bytes));
+    for (const std::uint32_t file : {0u, 1u})
+      VARVE_TRY(ring->allocate(file, options.reserve_bytes));
     VARVE_TRY(ring->sync(1));
     VARVE_TRY(ring->open_proof(OpenMode::create));
     VARVE_TRY(ring->sync_proof());
@@ -32,14 +40,13 @@ class RingWriter {
 
   // Continues after the last whole round, and returns what the ring holds in `found`.
   static Result<std::unique_ptr<RingWriter>> resume(StorageBackend& storage, std::uint64_t id,
-                                                    std::uint64_t reserve_bytes,
-                                                    RingContents& found) {
+                                                    RingOptions options, RingContents& found) {
     VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::write));
-    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), reserve_bytes));
+    std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), options));
     for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->sync(file));
     VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
     if (found.damage.empty() && !found.is_last_proven) {
-      VARVE_TRY_ASSIGN(const bool is_stored, ring->is_on_disk(found.last));
+      VARVE_TRY_ASSIGN(const bool is_stored, ring->store_again(found.last));
       if (!is_stored) {
         VARVE_TRY(ring->erase(found.last));
         VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
@@ -57,6 +64,8 @@ class RingWriter {
 
   const RingFiles& files() const noexcept { return files_; }  // any thread
   RoundBuffer& round() noexcept { return round_; }
+
+  bool uses_direct_io() const { return direct_io_ && files_.file(active_).has_direct_io(); }
 
   // Of the records that are synced and not deleted.
   OffsetRange offsets() const noexcept { return {{start_.offset}, {next_.offset}}; }
@@ -157,20 +166,25 @@ class RingWriter {
     std::uint64_t allocated = 0;
   };
 
-  RingWriter(StorageBackend& storage, RingFiles files, std::uint64_t reserve_bytes) noexcept
-      : storage_(storage), files_(std::move(files)), reserve_bytes_(reserve_bytes) {}
+  RingWriter(StorageBackend& storage, RingFiles files, RingOptions options) noexcept
+      : storage_(storage),
+        files_(std::move(files)),
+        reserve_bytes_(options.reserve_bytes),
+        direct_io_(options.direct_io) {}
 
-  // False if a failed sync has left the round only in the cache.
-  Result<bool> is_on_disk(const PlacedRound& round) const {
-    const StorageFile& file = files_.file(round.file);
-    const auto span = static_cast<std::size_t>(round.header.span());
-    const AlignedBlocks memory(span);
-    VARVE_TRY_ASSIGN(const std::size_t size,
-                     file.read_medium({round.position}, {memory.data(), span}));
-    const Bytes stored(memory.data(), size);
-    return size >= round_header_bytes + round.header.body_bytes &&
-           parse_round_header(stored, files_.id(), round.position) == round.header &&
-           is_whole_body(round.header, stored.subspan(round_header_bytes, round.header.body_bytes));
+  // A failed sync may have left the round only in the cache, where no further sync finds it. Returns
+  // false if the cache has dropped it since the scan.
+  Result<bool> store_again(const PlacedRound& round) {
+    StorageFile& file = files_.file(round.file);
+    std::vector<std::byte> blocks(static_cast<std::size_t>(round.header.span()));
+    const auto stored = std::span(blocks).first(round_header_bytes + round.header.body_bytes);
+    VARVE_TRY(file.read_at({round.position}, stored));
+    if (parse_round_header(stored, files_.id(), round.position) != round.header ||
+        !is_whole_body(round.header, stored.subspan(round_header_bytes)))
+      return false;
+    VARVE_TRY(file.write_at({round.position}, blocks));
+    VARVE_TRY(sync(round.file));
+    return true;
   }
 
   Result<void> erase(const PlacedRound& round) {
@@ -202,11 +216,13 @@ class RingWriter {
     return {};
   }
 
-  // On a full disk the ring goes on without it, because a write-back may free the space.
+  // On a full disk the ring goes on without it, because a write-back may free the space. An
+  // unreadable one gets a new block.
   Result<void> reopen_proof() {
     const auto status = storage_.stat(ring_proof_name);
     if (!status && !is_missing(status.error())) return status.error();
     auto opened = open_proof(status ? OpenMode::write : OpenMode::create);
+    if (!opened && status && is_unreadable(opened.error())) opened = open_proof(OpenMode::create);
     if (opened && !status) return sync_once([&] { return storage_.sync_names(); });
     return opened || opened.error() != Errc::no_space ? opened : Result<void>();
   }
@@ -260,7 +276,9 @@ class RingWriter {
     const Bytes blocks = round_.seal(round, files_.id(), static_cast<std::size_t>(zeros));
     has_unsynced_round_ = true;
     space.stale_end = std::max(space.stale_end, end);
-    VARVE_TRY(files_.file(active_).write_uncached({round.position}, blocks));
+    StorageFile& file = files_.file(active_);
+    VARVE_TRY(direct_io_ && round_.suits_direct_io() ? file.write_uncached({round.position}, blocks)
+                                                     : file.write_at({round.position}, blocks));
     space.written = std::max(space.written, end + zeros);
     return round;
   }
@@ -268,6 +286,7 @@ class RingWriter {
   StorageBackend& storage_;
   const RingFiles files_;
   const std::uint64_t reserve_bytes_;
+  const bool direct_io_;
   std::unique_ptr<StorageFile> proof_file_;
   std::unique_ptr<StorageMapping> proof_;  // may be null
   RoundBuffer round_;

@@ -5,51 +5,13 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <new>
 #include <span>
 #include <utility>
 
-#include "varve/detail/base/large_pages.hpp"
+#include "varve/detail/base/direct_buffer.hpp"
 #include "varve/detail/journal/ring_format.hpp"
 
 namespace varve::inline v0::detail {
-
-// Uninitialized memory that is aligned to a block.
-//
-// The device gets a direct write as a list of its contiguous pieces, and a long list can double the
-// write's duration. More than a few blocks therefore come from large pages.
-class AlignedBlocks {
- public:
-  AlignedBlocks() = default;
-  explicit AlignedBlocks(std::size_t least_bytes) : data_(allocate(least_bytes)) {}
-
-  std::byte* data() const noexcept { return data_.get(); }
-  std::size_t size() const noexcept { return data_.get_deleter().size; }
-
- private:
-  static constexpr std::align_val_t alignment{ring_block_bytes};
-
-  struct Free {
-    void operator()(std::byte* data) const noexcept {
-      if (is_mapped) return unmap_large_pages(data, size);
-      ::operator delete(data, alignment);
-    }
-    std::size_t size;
-    bool is_mapped;
-  };
-  using Memory = std::unique_ptr<std::byte, Free>;
-
-  static Memory allocate(std::size_t size) {
-    if (size > 8 * ring_block_bytes) {
-      const auto whole = static_cast<std::size_t>(round_up(size, large_memory_page_bytes));
-      if (std::byte* const mapped = map_large_pages(whole)) return {mapped, Free{whole, true}};
-    }
-    return {static_cast<std::byte*>(::operator new(size, alignment)), Free{size, false}};
-  }
-
-  Memory data_{nullptr, Free{0, false}};
-};
 
 // One thread at a time. Its memory is reused.
 class RoundBuffer {
@@ -90,6 +52,9 @@ class RoundBuffer {
     return {memory_.data(), size};
   }
 
+  // Whether the result of seal() may be written with direct I/O.
+  bool suits_direct_io() const noexcept { return memory_.is_fork_safe(); }
+
   void clear() noexcept { end_ = last_ = round_header_bytes; }
 
   void free_if_empty() noexcept {
@@ -99,12 +64,12 @@ class RoundBuffer {
  private:
   void reserve(std::size_t size) {
     if (size <= memory_.size()) return;
-    AlignedBlocks larger(std::bit_ceil(std::max(size, ring_block_bytes)));
+    DirectBuffer larger(std::bit_ceil(std::max(size, ring_block_bytes)));
     if (memory_.size() != 0) std::copy_n(memory_.data(), end_, larger.data());
     memory_ = std::move(larger);
   }
 
-  AlignedBlocks memory_;
+  DirectBuffer memory_;
   std::size_t end_ = round_header_bytes;
   std::size_t last_ = round_header_bytes;  // where the last record begins
 };

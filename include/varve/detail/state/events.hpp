@@ -113,6 +113,9 @@ inline constexpr auto background_failed =
 inline constexpr auto journal_keeps_records =
     event("journal_keeps_records", LogLevel::warn,
           "a journal has records of a log that was moved, deleted or recovered without it", "path");
+inline constexpr auto journal_direct_io =
+    event("journal_direct_io", LogLevel::info,
+          "whether a journal writes with direct I/O: on, off or unavailable", "state");
 inline constexpr auto failed =
     event("failed", LogLevel::error, "the log accepts no appends until it is reopened", "category",
           "code", "error");

@@ -45,6 +45,9 @@ class Refresher {
   // The same, with a look at the log's structure even if there was one just now.
   virtual Result<void> refresh_structure() = 0;
 
+  // Like refresh(), but it also fails while records may be missing after the log's end.
+  virtual Result<void> refresh_end() { return refresh(); }
+
   // Sleeps, but for no longer than that, until an append may have moved the log's end, which was
   // `end`.
   virtual void pause(std::uint64_t end, std::chrono::microseconds longest) = 0;
@@ -211,13 +214,13 @@ Result<bool> poll(LogCore& core, std::uint64_t offset, const End& reached, const
   const auto quiet = [&](auto now) { return std::chrono::ceil<microseconds>(now - begin) / 100; };
   for (auto pause = std::max(microseconds{100}, quiet(std::chrono::steady_clock::now()));;
        pause *= 2) {
-    if (const auto refreshed = core.refresher->refresh(); !refreshed)
-      return in_log(*core.storage, refreshed.error());
+    const auto refreshed = core.refresher->refresh_end();
     const std::uint64_t end = core.marks.end.load(std::memory_order_acquire);
     if (offset < reached()) {
       core.awaited.store(~std::uint64_t{0});  // who waits for more of it begins anew
       return true;
     }
+    if (!refreshed) return in_log(*core.storage, refreshed.error());
     if (core.closed.load()) return Errc::closed;
     const auto now = std::chrono::steady_clock::now();
     if (is_set(given_up) || (deadline && now >= *deadline)) return false;

@@ -197,7 +197,7 @@ class WatchHub {
     if (core.refresher) {
       lock.unlock();
       refreshed = or_no_memory([&]() -> Result<void> {
-        const auto result = core.refresher->refresh();
+        const auto result = core.refresher->refresh_end();
         return result ? result : in_log(*core.storage, result.error());
       });
       lock.lock();
