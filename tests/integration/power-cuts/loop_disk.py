@@ -22,14 +22,15 @@ def opened(path, flags):
 
 
 class LoopDisk:
-    def __init__(self, directory, size="4G"):
+    def __init__(self, directory, size="4G", fast_commit=False):
         self.image = directory / "image"
         self.path = directory / "mount"
         self.canary = self.path / "canary"
         self.path.mkdir()
         self.image.touch()
-        subprocess.run(["/sbin/mkfs.ext4", "-q", "-b", "4096", "-J", "size=16", self.image, size],
-                       check=True)
+        features = "fast_commit" if fast_commit else "^fast_commit"
+        subprocess.run(["/sbin/mkfs.ext4", "-q", "-b", "4096", "-J", "size=16", "-O", features,
+                        self.image, size], check=True)
 
     def mount(self):
         """Returns whether the canary has lost the write of the last cut, as it should."""

@@ -27,16 +27,20 @@ class PowerCuts(unittest.TestCase):
     def test_broker(self):
         self.endure([Node()])
 
+    def test_broker_with_fast_commit(self):
+        self.endure([Node()], witnesses.large_writers, fast_commit=True)
+
     def test_cluster(self):
         self.endure(Cluster(3, FAST_ELECTIONS).nodes)
 
-    def endure(self, nodes):
+    def endure(self, nodes, make_clients=witnesses.mixed_clients, fast_commit=False):
         for node in nodes:
-            self.install(node)
+            self.install(node, fast_commit)
         began = time.monotonic()
         try:
             self.start(nodes)
-            self.start_clients(",".join(node.address for node in nodes), len(nodes))
+            address = ",".join(node.address for node in nodes)
+            self.start_clients(make_clients(address, len(nodes), SEED))
             self.cut_repeatedly(nodes)
             self.check_clients()
         except BaseException:
@@ -47,9 +51,9 @@ class PowerCuts(unittest.TestCase):
         counts = ", ".join(f"{one.promises} {type(one).__name__.lower()}" for one in self.clients)
         print(f"SEED={SEED}: {CUTS} cuts in {time.monotonic() - began:.0f} s kept {counts}")
 
-    def install(self, node):
+    def install(self, node, fast_commit):
         self.addCleanup(node.close)
-        disk = self.disks[node] = LoopDisk(node.root)
+        disk = self.disks[node] = LoopDisk(node.root, fast_commit=fast_commit)
         self.addCleanup(disk.unmount)
         disk.mount()
         node.directory = disk.path / "data"
@@ -61,10 +65,8 @@ class PowerCuts(unittest.TestCase):
         for node in nodes:
             self.assertTrue(node.wait_ready(), "a node did not start")
 
-    def start_clients(self, address, replicas):
-        witnesses.create_topics(address, replicas)
-        self.clients = [witnesses.Records(address, SEED), witnesses.Reads(address),
-                        witnesses.Commits(address), witnesses.Transactions(address)]
+    def start_clients(self, clients):
+        self.clients = clients
         for client in self.clients:
             self.addCleanup(setattr, client, "stopping", True)
             client.start()

@@ -11,6 +11,7 @@ from confluent_kafka import OFFSET_BEGINNING, OFFSET_INVALID, KafkaException, To
 from varve_server import TIMEOUT
 
 PARTITIONS = {"keyed": 24, "bulk": 1, "ledger": 4, "idle": 8}
+LARGE_PARTITIONS = {"large": 4}
 IDLE_RECORDS = 200
 QUICK = {"reconnect_backoff_ms": 20, "reconnect_backoff_max_ms": 50,
          "topic_metadata_refresh_interval_ms": 200, "metadata_max_age_ms": 900_000,
@@ -29,13 +30,24 @@ def create_topics(address, replicas, topics=PARTITIONS):
         assert not send(producer, "idle", [b"idle"] * IDLE_RECORDS, partition=index)
 
 
+def mixed_clients(address, replicas, seed):
+    create_topics(address, replicas)
+    return [Records(address, seed), Reads(address), Commits(address), Transactions(address)]
+
+
+def large_writers(address, replicas, seed):
+    partitions = LARGE_PARTITIONS["large"]
+    create_topic(address, "large", partitions, {}, replicas)
+    return [LargeRecords(address, seed, index) for index in range(partitions)]
+
+
 def identity(message):
     return (message.topic(), message.partition(), message.offset(), message.key(),
             zlib.crc32(message.value()))
 
 
 def stored(address, topic):
-    return read_all(address, topic, PARTITIONS[topic], check_crcs=True)
+    return read_all(address, topic, {**PARTITIONS, **LARGE_PARTITIONS}[topic], check_crcs=True)
 
 
 def assert_none(items, what):
@@ -71,6 +83,8 @@ class Witness(threading.Thread):
 class Records(Witness):
     """Keyed records, and a few that are large enough to be synced in their own file."""
 
+    TOPICS = ("keyed", "bulk")
+
     def __init__(self, address, seed):
         super().__init__(address)
         self.chance = random.Random(seed)
@@ -91,11 +105,37 @@ class Records(Witness):
         self.producer.poll(0)
         time.sleep(0.005)
 
+    def stored(self):
+        return {identity(one) for name in self.TOPICS for one in stored(self.address, name)}
+
     def check(self):
         assert self.producer.flush(TIMEOUT) == 0, "records were not delivered"
-        found = {identity(one) for name in ("keyed", "bulk") for one in stored(self.address, name)}
+        found = self.stored()
         assert_none(self.acknowledged - found, "acknowledged records are lost")
         assert_none(found - self.acknowledged, "records are duplicates or were never sent")
+
+
+class LargeRecords(Records):
+    """Fills new blocks of the journal or, above 128 KiB, of the partition's own file.
+
+    Its segments rarely roll, because the sync of a directory ends a series of fast commits.
+    """
+
+    TOPICS = ("large",)
+
+    def __init__(self, address, seed, partition):
+        super().__init__(address, seed)
+        self.partition = partition
+        self.value = self.chance.randbytes(40_000 if partition % 2 else 140_000)
+
+    def step(self):
+        if len(self.producer) == 0:
+            self.producer.produce("large", self.value, self.chance.randbytes(8), self.partition,
+                                  on_delivery=self.delivered)
+        self.producer.poll(0.01)
+
+    def stored(self):
+        return {one for one in super().stored() if one[1] == self.partition}
 
 
 class Reads(Witness):
