@@ -50,6 +50,15 @@ class Library(unittest.TestCase):
             self.assertEqual(run_program(program, folder),
                              "3 b'paid'\n4 b'packed'\n5 b'shipped'\n")
 
+    def test_the_python_guide_of_release_0_4_runs_with_the_package(self) -> None:
+        guide = self.released("27a5a6be:docs/library/python.md")
+        programs = re.findall(r"```python\n(.*?)```", guide, re.S)
+        with tempfile.TemporaryDirectory() as folder:
+            self.assertEqual([run_program(program, folder) for program in programs],
+                             ["0 b'paid'\n1 b'packed'\n2 b'shipped'\n", "0 b'resize photo-1'\n",
+                              "b'one'\nb'two'\n", "[b'3.20', None]\n"])
+            self.assertEqual(run_program(programs[1], folder), "1 b'resize photo-1'\n")
+
     def released(self, file: str) -> str:
         try:
             return subprocess.check_output(["git", "-C", ROOT, "show", file], text=True)

@@ -3,10 +3,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <type_traits>
+#include <utility>
 
 #include <varve/varve.hpp>
 
@@ -78,5 +81,38 @@ varve::Result<std::size_t> append_in_a_loop(varve::Log& log, varve::HandlerQueue
   const varve::Watch room = log.watch_room(queue.wrap(handler)).value();
   return queue.run();
 }
+
+// The options of a named reader were a literal aggregate in this order, and `{}` selected one overload.
+constexpr varve::NamedReaderOptions resuming{varve::Offset{1}, varve::Visible::durable,
+                                             std::chrono::hours(1)};
+varve::Result<void> work_off(varve::Log& log) {
+  varve::Reader worker = log.open_reader("worker", resuming).value();
+  const varve::Reader other = log.open_reader("other", {}).value();
+  worker.commit({}).value();
+  for (const auto& [name, offset, updated, expire_after] : log.readers().value())
+    log.remove_reader(name).value();
+  return worker.commit();
+}
+constexpr auto open_reader = &varve::Log::open_reader;
+constexpr auto catch_up = &varve::Subscription::catch_up;
+
+// The facts of an error had these types, and an exception returned its error by value.
+bool has_facts(const varve::Exception& exception) {
+  const varve::Error error = exception.error();
+  return error.damaged_offsets() != std::optional<varve::OffsetRange>() ||
+         error.available_offsets().value_or(varve::OffsetRange{}).end == error.actual_end() ||
+         error.leader().value_or("").starts_with("node");
+}
+
+// A move-only handler could be shared, and these functions of an observer could be overridden.
+varve::Result<void> append_and_own(varve::Log& log, std::unique_ptr<int> owned) {
+  auto handler = [kept = std::move(owned)](const auto& result) { *kept = result ? 1 : 0; };
+  return log.append_async(varve::Record{}, {}, varve::shared_handler(std::move(handler)));
+}
+struct MaintenanceObserver final : varve::Observer {
+  void on_maintenance_failed(std::string_view /*task*/, const varve::Error& /*error*/) override {}
+  void on_maintenance_recovered(std::string_view /*task*/) override {}
+};
+static_assert(!std::is_abstract_v<MaintenanceObserver>);
 
 }  // namespace app

@@ -111,5 +111,26 @@ class From_0_3(EncryptedUpgrade):
         self.check()
 
 
+class From_0_4(EncryptedUpgrade):
+    def test_nodes_are_replaced_one_at_a_time_and_can_go_back(self) -> None:
+        first, second, third = nodes = self.cluster.nodes
+        self.recover_across_releases()
+        for node in nodes:
+            self.upgrade(node)
+        before = self.archived()
+        wait_until(lambda: self.archived() - before, "uploads by the new release")
+        subprocess.run([RELEASED, "node", "list", first.listen], check=True, capture_output=True)
+
+        # The protocol level is the same, so nothing had to be held.
+        for node, end in [(first, first.kill), (second, second.stop), (third, third.kill)]:
+            end()
+            node.command = RELEASED
+            node.start()
+            self.continue_in_health()
+        before = self.archived()
+        wait_until(lambda: self.archived() - before, "uploads by the earlier release")
+        self.check()
+
+
 if __name__ == "__main__":
     unittest.main()
