@@ -16,17 +16,23 @@ SEEDED = {"crash": ("--seed 1 --states 100000 --threads 1", "--seed {} --lives 1
 # half of this time, which is also the limit of ctest.
 CASE_SECONDS = 600
 SEEDED_SECONDS = 1800
+# The test `fuzz:TARGET` replays the seeds of that fuzz target.
+FUZZ_REPLAY = ("--replay-seeds",)
 
 
 def program_of(test: str) -> str:
     """The path of the test's program in the build."""
     if test in SEEDED:
         return f"tests/{test}/varve_{test}"
+    if test.startswith("fuzz:"):
+        return f"tests/fuzz/varve_{test.removeprefix('fuzz:')}_fuzz"
     return f"tests/varve_{test.split(':')[0]}_tests"
 
 
 def first_failure(program: Path, test: str) -> tuple[str, ...] | None:
     """The arguments that repeat the part of `test` that failed, or None if it passed."""
+    if test.startswith("fuzz:"):  # not cached: each mutant may be built at the same path
+        return None if passes.__wrapped__(program, FUZZ_REPLAY) else FUZZ_REPLAY
     seeded = SEEDED.get(test)
     replay = seeded[0].split() if seeded else [test.split(":", 1)[1]]
     options = [] if seeded else ["--abort", "--warn", "NoTests", "--reporter", "xml"]
@@ -58,7 +64,7 @@ def first_failure(program: Path, test: str) -> tuple[str, ...] | None:
 def passes(program: Path, arguments: tuple[str, ...]) -> bool:
     """Whether the program without a mutant passes. A filter that selects no test does not."""
     is_seeded = arguments[0] == "--seed"
-    options = [] if is_seeded else ["--warn", "NoTests"]
+    options = [] if is_seeded or arguments == FUZZ_REPLAY else ["--warn", "NoTests"]
     seconds = SEEDED_SECONDS if is_seeded else CASE_SECONDS / 2
     try:
         return subprocess.run([str(program), *arguments, *options], stdout=subprocess.DEVNULL,

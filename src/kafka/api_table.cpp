@@ -8,7 +8,7 @@
 
 #include "kafka/handlers/features.hpp"
 #include "kafka/handlers/support.hpp"
-#include "kafka/wire/apis.hpp"
+#include "kafka/wire/own_apis.hpp"
 #include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::kafka {
@@ -113,12 +113,7 @@ std::span<const ApiEntry> api_table() {
     const auto add = [&]<class Request>(std::type_identity<Request>) {
       entries.push_back({Request::api, make_call_of<TypedCall<Request>>});
     };
-    wire::Requests::for_each(add);
-    wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest,
-                      wire::VarveDiskRequest>::for_each(add);
-    wire::DiagnosticRequests::for_each(add);
-    wire::RequestList<wire::VarveQueuesRequest, wire::VarveChangeQueueRequest,
-                      wire::VarveResendRequest, wire::VarveWorkRequest>::for_each(add);
+    wire::for_each_served_request(add);
     return entries;
   }());
   return *table;

@@ -6,19 +6,12 @@
 #include "fuzz/fuzz.hpp"
 #include "kafka/produce_skimmer.hpp"
 #include "kafka/samples.hpp"
-#include "kafka/wire/apis.hpp"
-#include "kafka/wire/search.hpp"
+#include "kafka/wire/own_apis.hpp"
 
 namespace varve {
 namespace {
 
 namespace wire = kafka::wire;
-
-void for_each_request(const auto& visit) {
-  wire::Requests::for_each(visit);
-  visit(std::type_identity<wire::VarveSearchRequest>{});
-  wire::DiagnosticRequests::for_each(visit);
-}
 
 template <class Request>
 void check_request(Bytes rest, int version) {
@@ -47,7 +40,7 @@ void check_skimming(Bytes frame) {
 
 std::map<std::string, fuzz::Buffer> fuzz::seeds() {
   std::map<std::string, Buffer> seeds;
-  for_each_request([&]<class Request>(std::type_identity<Request>) {
+  wire::for_each_served_request([&]<class Request>(std::type_identity<Request>) {
     const std::string frame =
         test::request_frame(test::filled<Request>(), Request::api.version_max);
     put_bytes(seeds["seed-" + std::string(Request::api.name)], bytes(frame).subspan(4));
@@ -63,7 +56,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_skimming(rest);
   const auto header = wire::decode_header(rest);
   if (!header) return 0;
-  for_each_request([&]<class Request>(std::type_identity<Request>) {
+  wire::for_each_served_request([&]<class Request>(std::type_identity<Request>) {
     if (Request::api.key == header->key && Request::api.serves(header->version))
       check_request<Request>(rest, header->version);
   });

@@ -38,6 +38,11 @@ void replay(const fs::path& path) {
 int main(int count, char** arguments) {
   const std::vector<std::string_view> given(arguments + 1, arguments + count);
   LLVMFuzzerInitialize(&count, &arguments);
+  if (given == std::vector<std::string_view>{"--replay-seeds"}) {
+    for (const auto& [name, seed] : varve::fuzz::seeds())
+      LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(seed.data()), seed.size());
+    return 0;
+  }
   std::vector<fs::path> files;
   for (const fs::path path : given) {
     if (!fs::is_directory(path)) {
@@ -47,7 +52,8 @@ int main(int count, char** arguments) {
     for (const auto& entry : fs::directory_iterator(path)) files.push_back(entry.path());
   }
   if (files.empty()) {
-    std::fprintf(stderr, "usage: %s FILE|FOLDER.. | --seeds FOLDER\n", arguments[0]);
+    std::fprintf(stderr, "usage: %s FILE|FOLDER.. | --seeds FOLDER | --replay-seeds\n",
+                 arguments[0]);
     return 2;
   }
   std::sort(files.begin(), files.end());
