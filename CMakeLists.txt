@@ -115,6 +115,9 @@ foreach(folder IN ITEMS platform runtime storage append read maintenance admin l
   add_subdirectory(src/core/${folder})
 endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  if(VARVE_BUILD_FUZZ) # only ASan can find something in xxHash's loops: a range out of bounds
+    set(varve_checksum_options -O2 -fno-sanitize=fuzzer-no-link,undefined)
+  endif()
   # Called only where the processor has them.
   set(varve_avx2_options -mavx2 ${varve_checksum_options})
   set_source_files_properties(src/core/runtime/checksum_avx2.cpp
@@ -142,6 +145,9 @@ if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)
   add_subdirectory(src/json)
 endif()
 
+if(VARVE_FAST_COMPILE AND VARVE_BUILD_FUZZ) # only the core's targets are slow without optimization
+  add_compile_options(-O0)
+endif()
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

@@ -1,9 +1,17 @@
 # shellcheck shell=bash
 # ./dev fuzz. Sourced by ./dev.
 
+# weight_of TARGET: its share of the time. An input that opens a log or a broker is slow.
+weight_of() {
+  case $1 in
+    index | journal | ring | segment | http_request | queue_request) echo 4 ;;
+    *) echo 1 ;;
+  esac
+}
+
 # fuzz_one TARGET SECONDS: adds to executions and crashes, and says in a line how it went.
 fuzz_one() {
-  local target=$1 seconds=$2 max_len=4096 status=0 count rate coverage crash
+  local target=$1 seconds=$2 max_len=4096 status=0 count rate coverage crash replayed
   [[ $target != segment ]] || max_len=8192
   local program=build/$preset/tests/fuzz/varve_${target}_fuzz
   local found=build/fuzz/corpus/$target crashes=build/fuzz/crashes/$target log=build/fuzz/$target.log
@@ -11,13 +19,19 @@ fuzz_one() {
   "$program" --seeds "$found"
   local inputs=("$found")
   [[ ! -d tests/fuzz/corpus/$target ]] || inputs+=("tests/fuzz/corpus/$target")
-  "$program" -max_total_time="$seconds" -max_len="$max_len" -timeout=10 -rss_limit_mb=1024 \
-    -print_final_stats=1 -artifact_prefix="$crashes/" "${inputs[@]}" >"$log" 2>&1 || status=$?
+  # The entropic schedule takes half of the time if each input covers thousands of edges. The replay
+  # of a crash has ASan's defaults, and so the whole stack of each allocation.
+  local entropic=$(($(weight_of "$target") == 1))
+  ASAN_OPTIONS=quarantine_size_mb=32:malloc_context_size=2:${ASAN_OPTIONS:-} \
+    "$program" -max_total_time="$seconds" -max_len="$max_len" -timeout=10 -rss_limit_mb=1024 \
+    -entropic="$entropic" -print_funcs=0 -print_final_stats=1 -artifact_prefix="$crashes/" \
+    "${inputs[@]}" >"$log" 2>&1 || status=$?
+  replayed=$(sed -nE 's/^#([0-9]+)\s+INITED.*/\1/p' "$log")
   count=$(sed -nE 's/^stat::number_of_executed_units: *//p' "$log")
   rate=$(sed -nE 's/^stat::average_exec_per_sec: *//p' "$log")
   coverage=$(sed -nE 's/.* cov: ([0-9]+) .*/\1/p' "$log" | tail -n 1)
-  printf '%-8s %10d executions %8d/s  coverage %5d' \
-    "$target" "${count:-0}" "${rate:-0}" "${coverage:-0}"
+  printf '%-15s %10d executions (%5d from the corpus) %8d/s  coverage %5d' \
+    "$target" "${count:-0}" "${replayed:-0}" "${rate:-0}" "${coverage:-0}"
   executions=$((executions + ${count:-0}))
   if ((status == 0)); then
     printf '\n'
@@ -63,10 +77,13 @@ fuzz() {
   fi
   local programs=("${targets[@]/#/varve_}")
   build "$preset" "${programs[@]/%/_fuzz}"
-  local share=$((seconds / ${#targets[@]})) executions=0 crashes_all=0
-  ((share > 0)) || share=1
-  say "fuzzing each target for $share s; new inputs go to build/fuzz/corpus"
-  for target in "${targets[@]}"; do fuzz_one "$target" "$share"; done
+  local weights=0 share executions=0 crashes_all=0
+  for target in "${targets[@]}"; do weights=$((weights + $(weight_of "$target"))); done
+  say "fuzzing for $seconds s; new inputs go to build/fuzz/corpus"
+  for target in "${targets[@]}"; do
+    share=$((seconds * $(weight_of "$target") / weights))
+    fuzz_one "$target" $((share > 0 ? share : 1))
+  done
   printf '%d executions, %d crashes\n' "$executions" "$crashes_all"
   ((crashes_all == 0))
 }

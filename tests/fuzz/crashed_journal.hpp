@@ -5,6 +5,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include "support/small_log.hpp"
+#include "support/storage_files.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/journal.hpp"
 #include "varve/log.hpp"
@@ -12,13 +13,7 @@
 
 namespace varve::fuzz {
 
-struct Crashed {
-  Crashed() {
-    Log log = open(Access::read_write).value();
-    for (int i = 0; i < 5; ++i) log.append({.value = bytes("record")}).value();
-    for (const auto& disk : {own, shared}) disk->cut_power({.keep = 0}).value();
-  }
-
+struct LogAndJournal {
   Result<Log> open(Access access, bool writes_back = false) const {
     Options options = test::small_log();
     options.access = access;
@@ -42,8 +37,42 @@ struct Crashed {
     }
   }
 
-  std::shared_ptr<FaultyStorage> own = std::make_shared<FaultyStorage>(make_memory_storage());
-  std::shared_ptr<FaultyStorage> shared = std::make_shared<FaultyStorage>(make_memory_storage());
+  std::shared_ptr<StorageBackend> own = make_memory_storage();
+  std::shared_ptr<StorageBackend> shared = make_memory_storage();
+};
+
+// The files after the loss of power. They are made once, because that takes longer than a check.
+struct CrashedFiles {
+  static const CrashedFiles& get() {
+    static const CrashedFiles files;
+    return files;
+  }
+
+  LogAndJournal copy() const {
+    LogAndJournal copied;
+    test::write_files(*copied.own, own);
+    test::write_files(*copied.shared, shared);
+    return copied;
+  }
+
+  test::Files own{};
+  test::Files shared{};
+
+ private:
+  CrashedFiles() {
+    constexpr std::uint64_t records = 5;
+    const auto own_disk = std::make_shared<FaultyStorage>(make_memory_storage());
+    const auto shared_disk = std::make_shared<FaultyStorage>(make_memory_storage());
+    {
+      Log log = LogAndJournal{own_disk, shared_disk}.open(Access::read_write).value();
+      for (std::uint64_t i = 0; i < records; ++i) log.append({.value = bytes("record")}).value();
+      for (const auto& disk : {own_disk, shared_disk}) disk->cut_power({.keep = 0}).value();
+    }
+    own = test::copy_files(*own_disk);
+    shared = test::copy_files(*shared_disk);
+    must(copy().open(Access::read_write).value().end_offset().value == records,
+         "a copy of the files has all records");
+  }
 };
 
 }  // namespace varve::fuzz

@@ -79,9 +79,10 @@ const GoodLog& good() {
 // Lookups in the index alone: any entries at all, so that a search ends whatever their order is.
 void check_searching(const Files& files, const SegmentMeta& meta) {
   const auto storage = std::make_shared<fuzz::GuardedStorage>();
-  write_files(*storage, files);
-  const auto index = SealedIndex::load(*storage, index_name({meta.base_offset}),
-                                       {good().manifest.log, meta.id, meta.end_position});
+  const std::string name = index_name({meta.base_offset});
+  test::write_file(*storage, name, files.at(name));
+  const auto index =
+      SealedIndex::load(*storage, name, {good().manifest.log, meta.id, meta.end_position});
   if (!index) return;
   for (std::uint64_t offset = meta.base_offset; offset < meta.end_offset; offset += 5) {
     const auto found = index->find(Offset{offset});
@@ -134,7 +135,8 @@ void check(const Files& files, bool trusted) {
   must(verified && verified->intact() && verified->torn.empty(), "no index is damage");
   for (const auto& [name, content] : copy_files(*storage)) {
     if (name.ends_with(index_suffix) || name == lock_name) continue;
-    must(files.contains(name) && files.at(name) == content, "no index changes a file");
+    must(files.contains(name) && fuzz::same_bytes(files.at(name), content),
+         "no index changes a file");
   }
   for (const auto& [name, content] : files)
     must(storage->stat(name).has_value(), "no index removes a file");

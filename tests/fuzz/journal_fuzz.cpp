@@ -14,7 +14,7 @@ std::map<std::string, varve::fuzz::Buffer> varve::fuzz::seeds() {
     put_bytes(seed, record.data);
     return {};
   };
-  const Crashed crashed;
+  const LogAndJournal crashed = CrashedFiles::get().copy();
   const auto journal = detail::StoredJournal::open(crashed.shared).value();
   for (const auto& [id, lease] : journal.leases()) {
     put({.kind = detail::JournalKind::lease, .lease = id, .data = bytes("log")}).value();
@@ -25,8 +25,8 @@ std::map<std::string, varve::fuzz::Buffer> varve::fuzz::seeds() {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;
-  fuzz::Crashed crashed;
-  crashed.shared = std::make_shared<FaultyStorage>(make_memory_storage());
+  const fuzz::LogAndJournal crashed;
+  test::write_files(*crashed.own, fuzz::CrashedFiles::get().own);
   {
     Log journal = Log::open(crashed.shared, test::small_log()).value();
     crashed.shared->open(detail::journal_name, OpenMode::create).value();

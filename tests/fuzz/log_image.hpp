@@ -50,6 +50,14 @@ using test::copy_files;
 using test::Files;
 using test::write_files;
 
+// The operator == of a vector of bytes compares them one by one, which is slow when instrumented.
+inline bool same_bytes(Bytes a, Bytes b) { return text(a) == text(b); }
+inline bool same_files(const Files& a, const Files& b) {
+  return std::ranges::equal(a, b, [](const auto& one, const auto& other) {
+    return one.first == other.first && same_bytes(one.second, other.second);
+  });
+}
+
 // ---- making checks fit -------------------------------------------------------------------------
 
 // Makes the size, the counts (of few) and the check those of the rest.

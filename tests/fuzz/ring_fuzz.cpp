@@ -29,7 +29,7 @@ void repair_body(fuzz::Buffer& round) {
 }  // namespace
 
 std::map<std::string, fuzz::Buffer> fuzz::seeds() {
-  const Crashed crashed;
+  const LogAndJournal crashed = CrashedFiles::get().copy();
   const std::uint64_t id = read_ring_id(*crashed.shared).value().value_or(0);
   const Buffer file = test::copy_files(*crashed.shared).at(std::string(ring_names[0]));
   Buffer seed;
@@ -49,7 +49,7 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;
-  const fuzz::Crashed crashed;
+  const fuzz::LogAndJournal crashed = fuzz::CrashedFiles::get().copy();
   {
     const auto lock = crashed.shared->lock().value();
     const std::uint64_t id = read_ring_id(*crashed.shared).value().value_or(0);

@@ -40,6 +40,7 @@ using fuzz::Files;
 using fuzz::LogImage;
 using fuzz::must;
 using fuzz::reseal_segment;
+using fuzz::same_files;
 
 enum Mode : std::uint8_t {
   deep = 1,
@@ -207,8 +208,8 @@ bool is_sensible(const Error& error) {
 bool may_be_compacted(const Files& files) {
   for (const auto& [name, content] : files)
     for (std::size_t at = 0; at + frame_header_bytes <= content.size(); at += frame_alignment)
-      if (const FrameHeader header = load_frame_header(content.data() + at);
-          header.magic == frame_magic_sealed && header.is_compacted())
+      if (load_le<std::uint16_t>(content.data() + at + 4) == frame_magic_sealed &&
+          load_frame_header(content.data() + at).is_compacted())
         return true;
   return false;
 }
@@ -365,17 +366,17 @@ class Run {
     const auto dumped = dump(*storage, [&](const FrameInfo&) { return ++frames < 100'000; });
     must(frames < 100'000, "few bytes are few frames");
     must(dumped.has_value() == verified.has_value(), "verify and dump see the same");
-    must(copy_files(*storage) == files_, "looking changes nothing");
+    must(same_files(copy_files(*storage), files_), "looking changes nothing");
   }
 
   // A truncation that the manifest has committed is finished before any damage is looked for.
   bool is_left_alone(const Files& left) {
-    if (left == files_) return true;
+    if (same_files(left, files_)) return true;
     const auto storage = this->storage();
     auto manifest = load_manifest(*storage);
     if (manifest.has_value() && *manifest && (**manifest).truncating)
       (void)finish_truncation(*storage, **manifest);
-    return left == copy_files(*storage);
+    return same_files(left, copy_files(*storage));
   }
 
   void write() {
