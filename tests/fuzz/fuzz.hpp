@@ -18,6 +18,11 @@
 // Runs one input. Traps where varve does not keep what it promises; sanitizers see to the rest.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
+// A target may define its own mutator, which can call libFuzzer's for a part of the input.
+extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t size,
+                                               std::size_t max_size, unsigned seed);
+extern "C" std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size, std::size_t max_size);
+
 namespace varve::fuzz {
 
 using Buffer = std::vector<std::byte>;

@@ -26,8 +26,6 @@
 #include "support/workload.hpp"
 #include "varve/stream/broker.hpp"
 
-extern "C" std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size, std::size_t max_size);
-
 namespace varve {
 namespace {
 
@@ -275,7 +273,7 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
       .configs = {{"share.delivery.count.limit", "2"}, {"share.redelivery.backoff.ms", {}}},
       .topics = {"u"}};
   const Change remove{.kind = Change::Kind::remove, .name = "q"};
-  return {{"seed-work", series_of(create, work(take), work(renew), work(accept), work(take),
+  return {{"seed-work", series_of(create, work(take), work(accept), work(take), work(renew, 1),
                                   work(take, 0, "b"), work(undo, 2, "b"), Describe{})},
           {"seed-resend", series_of(create, alter, work(take), work(release), work(take),
                                     work(reject), Resend{"q", 1, {1}, true}, Describe{"q"})},

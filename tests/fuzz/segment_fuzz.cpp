@@ -28,8 +28,6 @@
 #include "varve/log.hpp"
 #include "varve/salvage.hpp"
 
-extern "C" std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size, std::size_t max_size);
-
 namespace varve {
 namespace {
 
