@@ -263,6 +263,22 @@ TEST_CASE("readers: only a full replica gives up finished records early", "[raft
   CHECK(script.log->readers().value().at(0).offset == Offset{0});
 }
 
+TEST_CASE("readers: only a confirmed leader reports that a name is gone", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  const Outcome<Offset> removed;
+  script.replica->remove_reader("w", removed.done());
+  REQUIRE(removed.calls() == 0);
+  SECTION("it still leads") {
+    script.handle(2, Confirmed{leader.term, script.last<Confirm>(2).value().round});
+    CHECK(removed.get());
+  }
+  SECTION("its successor has added the name") {
+    script.handle(2, AppendEntries{leader.term + 1, leader.entries(), leader.term, 1});
+    CHECK(fails_with(removed.get(), Errc::not_leader));
+  }
+}
+
 TEST_CASE("readers: a closing replica ends its requests", "[raft][readers]") {
   Leading leader;
   const auto opened = leader.open();

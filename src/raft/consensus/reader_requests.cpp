@@ -78,7 +78,8 @@ void ReaderRequests::receive(const Member& from, const ReaderReport& message) {
   for (Request& request : requests_) {
     if (!request.poll || request.poll->nonce != message.nonce) continue;
     request.poll->in_use[from.id] = message.in_use;
-    if (message.is_current) request.poll->is_current = true;
+    if (message.is_current && (!request.is_confirmed || from.id == leaders_.leader_id()))
+      request.poll->is_current = true;
   }
 }
 
@@ -134,6 +135,22 @@ ReaderRequests::Step ReaderRequests::check_commit(const Request& request) {
   return Offset{change.offset};
 }
 
+// A leader that was deposed without knowing it may lack a name, whose removal would then succeed.
+void ReaderRequests::confirm_leader(Request& request) {
+  if (!request.barrier) {
+    request.barrier = std::make_shared<std::optional<bool>>();
+    context_.completions.post([this, awaited = std::weak_ptr(request.barrier)] {
+      if (const auto outcome = awaited.lock())
+        read_barrier_([outcome](const Result<Offset>& end) { *outcome = end.has_value(); });
+    });
+  } else if (const std::optional<bool> has_passed = *request.barrier) {
+    request.is_confirmed = *has_passed;
+    request.barrier.reset();
+    start_poll(request);
+    if (!*has_passed) request.send_at_ms = context_.host.now_ms() + context_.settings.election_ms;
+  }
+}
+
 // The poll only spares a live user. Safety rests on the table's generation and owners.
 ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   const Poll& poll = *request.poll;
@@ -144,6 +161,10 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   // Opening a name again at the same replica takes no entry, and so no disk space.
   if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
     return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
+  if (is_current && change.kind == ReaderVerb::remove && !request.is_confirmed) {
+    confirm_leader(request);
+    return std::nullopt;
+  }
   if (is_current && row == nullptr && change.kind == ReaderVerb::remove) return Offset{};
   if (row != nullptr && row->owner != poll.owner) {  // the replies may be older than this user
     start_poll(request);

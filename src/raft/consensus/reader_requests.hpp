@@ -5,10 +5,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "raft/consensus/reader_keeper.hpp"
 
@@ -18,8 +21,13 @@ namespace varve::inline v0::raft {
 class ReaderRequests {
  public:
   ReaderRequests(const ReplicaContext& context, const RaftEngine& engine,
-                 const LeaderTracker& leaders, ReaderKeeper& keeper) noexcept
-      : context_(context), engine_(engine), leaders_(leaders), keeper_(keeper) {}
+                 const LeaderTracker& leaders, ReaderKeeper& keeper,
+                 std::function<void(Done<Offset>)> read_barrier) noexcept
+      : context_(context),
+        engine_(engine),
+        leaders_(leaders),
+        keeper_(keeper),
+        read_barrier_(std::move(read_barrier)) {}
 
   void open(const std::string& name, Offset start, Done<Offset> done);
   void commit(const std::string& name, Offset offset, Done<Offset> done);
@@ -56,6 +64,9 @@ class ReaderRequests {
     bool was_sent = false;
     std::uint64_t send_at_ms = 0;
     std::uint64_t sent_to = 0;  // the leader then
+    // To remove: whether a read barrier has passed, and the outcome of the one that is under way.
+    bool is_confirmed = false;
+    std::shared_ptr<std::optional<bool>> barrier{};
   };
   // Nullopt: the request goes on.
   using Step = std::optional<Result<Offset>>;
@@ -66,6 +77,7 @@ class ReaderRequests {
   bool is_opening(const std::string& name) const;
   Step advance(Request& request);
   Step check_commit(const Request& request);
+  void confirm_leader(Request& request);
   Step check_poll(Request& request);
   Step check_first_name(const Request& request) const;
   Step check_change(Request& request);
@@ -78,6 +90,7 @@ class ReaderRequests {
   const RaftEngine& engine_;
   const LeaderTracker& leaders_;
   ReaderKeeper& keeper_;
+  const std::function<void(Done<Offset>)> read_barrier_;
   std::map<std::string, User> users_;
   std::list<Request> requests_;
 };

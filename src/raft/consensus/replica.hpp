@@ -283,7 +283,8 @@ class Replica final : private ReplicaControl,
   ForwardServer forward_server_{context_, *engine_};
   ReaderKeeper reader_keeper_{context_, *engine_, changes_,
                               [this] { return writes_.disk_is_full() || catch_up_.lacks_space(); }};
-  ReaderRequests reader_requests_{context_, *engine_, leaders_, reader_keeper_};
+  ReaderRequests reader_requests_{context_, *engine_, leaders_, reader_keeper_,
+                                  [this](Done<Offset> done) { read_barrier(std::move(done)); }};
 
   std::optional<LogSuffix> suffix_{};  // read ahead for start()
   bool had_entries_ = false;           // after open() or bootstrap()
