@@ -508,11 +508,17 @@ void GroupCoordinator::complete_transaction(const std::string& group, std::int64
     Deferred after;
     const std::lock_guard lock(mutex_);
     const auto entry = entries_.find(group);
-    if (entry == entries_.end()) return after.reply(done, Status());
-    if (!entry->second.offsets.can_complete(producer_id))
-      return after.add([=, this] { complete_transaction(group, producer_id, commit, done); });
-    write(entry, entry->second.offsets.complete(group, producer_id, commit), std::move(done),
-          after);
+    if (entry != entries_.end()) {
+      if (!entry->second.offsets.can_complete(producer_id))
+        return after.add([=, this] { complete_transaction(group, producer_id, commit, done); });
+      auto changes = entry->second.offsets.complete(group, producer_id, commit);
+      if (!changes.empty()) return write(entry, std::move(changes), std::move(done), after);
+    }
+    // A crash could bring a failed commit back into the producer's next transaction, unless some
+    // write has succeeded since. This one deletes a key that never exists.
+    const GroupKey unused{GroupKey::Kind::pending_offset, group, {}, producer_id};
+    table_.enqueue({{unused.encode()}}, std::move(done));
+    after.add([this] { table_.kick(); });
   });
 }
 

@@ -158,6 +158,9 @@ void ProducerState::complete_from(const ProducerState& other, std::int64_t offse
     Entry& own = producers_[id];
     own.coordinator_epoch = std::max(own.coordinator_epoch, theirs.coordinator_epoch);
     own.last_write_ms = std::max(own.last_write_ms, theirs.last_write_ms);
+    own.has_one_transaction = false;
+    // This state has seen only the marker that began the epoch, and took the producer for a new one.
+    if (own.epoch > theirs.epoch && own.next_sequence == -1) own.next_sequence = 0;
     if (own.epoch > theirs.epoch) continue;
     std::erase_if(own.batches, [&](const Batch& batch) { return batch.base_offset < offset; });
     if (own.batches.empty()) own.next_sequence = theirs.next_sequence;

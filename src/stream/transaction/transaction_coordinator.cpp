@@ -148,7 +148,7 @@ void TransactionCoordinator::release(Iterator entry, Deferred& after) {
   }
   if (state.busy) return;
   const Clock::time_point retry = Clock::now() + transaction_retry;
-  if (state.record.is_decided())
+  if (state.record.is_decided() || state.awaits_fencing())
     set_timer(entry, retry);
   else if (state.record.state == TransactionState::ongoing)
     set_timer(entry, state.deadline > Clock::now() ? state.deadline : retry);
@@ -172,6 +172,8 @@ void TransactionCoordinator::on_timer(const std::string& id) {
     if (state.record.is_decided()) {
       state.busy = true;
       after.add([this, entry] { write_markers(entry, nullptr); });
+    } else if (state.awaits_fencing()) {
+      store(entry, state.record.revoked(), nullptr, after);
     } else if (state.record.state == TransactionState::ongoing && Clock::now() >= state.deadline) {
       after.add([this, name = entry->first] {
         context_.log(LogLevel::warn, "transaction_timed_out", {{"transactional_id", name}});
