@@ -4,7 +4,7 @@
 
 ci_stages=(test raft shipped asan-core format lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
-soak_stages=(long asan tsan gcc noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
+soak_stages=(long asan tsan gcc noexcept shared analyze sim cluster-sim crash machines fuzz mutants unattended)
 
 passed=0
 failed=0
@@ -61,6 +61,10 @@ soak_stage() {
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
     cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;
     crash) step ./dev crash --seed "$(date +%y%m%d)" --seconds 600 ;;
+    machines)
+      step ./dev build cluster-sim varve_machines_tests &&
+        step env VARVE_TEST_SECONDS=150 build/cluster-sim/tests/varve_machines_tests
+      ;;
     fuzz) step ./dev fuzz --seconds 900 ;;
     mutants) step ./dev mutants ;;
     unattended) step ./dev unattended ;;

@@ -15,9 +15,10 @@ timed_soak_stage() {
   local cluster=("$tests/cluster_sim/varve_cluster_sim" --seed "$first_seed" --counters)
   case $1 in
     cluster-sim) step "${cluster[@]}" --seconds $((minutes * 30)) ;;
-    sim) step raft_seeds "$first_seed" $((minutes * 6)) ;;
+    sim) step raft_seeds "$first_seed" $((minutes * 4)) ;;
     crash) step "$tests/crash/varve_crash" --seed "$first_seed" --seconds $((minutes * 6)) ;;
-    fuzz) step ./dev fuzz --quick --seconds $((minutes * 12)) ;;
+    fuzz) step ./dev fuzz --quick --seconds $((minutes * 10)) ;;
+    machines) step env VARVE_TEST_SECONDS="$minutes" "$tests/varve_machines_tests" ;; # for each of four
     mutants) step ./dev mutants --since "$since" --seconds $((minutes * 6)) ;;
   esac
 }
@@ -38,6 +39,6 @@ timed_soak() {
   since=${since:-$(git rev-list -1 --before='1 day ago' HEAD)}
   [[ -n $since ]] || die "this clone has no commit that is a day old; add --since COMMIT"
   git rev-parse --quiet --verify "$since^{commit}" >/dev/null || die "--since: '$since' is no commit"
-  build cluster-sim varve_cluster_sim varve_sim varve_crash
-  run_tier timed_soak "cluster-sim sim crash fuzz mutants"
+  build cluster-sim varve_cluster_sim varve_sim varve_crash varve_machines_tests
+  run_tier timed_soak "cluster-sim sim crash machines fuzz mutants"
 }
