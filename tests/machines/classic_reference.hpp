@@ -50,6 +50,7 @@ class ClassicReference {
     const stream::MemberRef& who = request.member;
     const std::string replaced = who.member_id.empty() ? holder_of(who.instance_id) : "";
     std::vector<std::string> protocols;
+    protocols.reserve(request.protocols.size());
     for (const stream::GroupProtocol& one : request.protocols) protocols.push_back(one.name);
     if (first_common(protocols, replaced.empty() ? who.member_id : replaced).empty())
       return refuse_join(number, Errc::inconsistent_group_protocol);
@@ -143,8 +144,8 @@ class ClassicReference {
     replies.clear();
     promised_.clear();
     delay_until_ms_ = 0;
-    for (auto version = versions_.rbegin(); version != versions_.rend(); ++version) {
-      group_ = *version;
+    for (; !versions_.empty(); versions_.pop_back()) {
+      group_ = versions_.back();
       state_ = has_members() ? stable : empty;
       if (text_of(describe()) == text_of(found)) break;
     }

@@ -61,6 +61,7 @@ class ModelStore final : public stream::Store {
   const Changes& next() const { return queue_.front().changes; }
   std::vector<Changes> queued() const {
     std::vector<Changes> all;
+    all.reserve(queue_.size());
     for (const Write& write : queue_) all.push_back(write.changes);
     return all;
   }

@@ -18,7 +18,7 @@ using Kind = OffsetChange::Kind;
 
 constexpr std::int32_t partitions_max = 3;
 constexpr std::int32_t all_partitions = -1;
-constexpr std::int64_t retention_ms = 5000;
+constexpr std::int64_t retention_ms = 2000;
 
 class Model {
  public:
@@ -85,7 +85,9 @@ class Model {
       run_.pass(Millis(clients_.is_calm ? 1000 : 250 << run_.pick(6)));
     } else if (clients_.is_calm) {
       for (const auto& client : clients_.live) clients_.act(client);
-    } else if (run_.one_in(60)) {
+    } else if (clients_.describe().members.empty() && run_.one_in(4)) {
+      expire();
+    } else if (run_.one_in(20)) {
       change_topic();
     } else {
       for (std::uint64_t left = run_.between(1, 4); left > 0; --left) send_any();
@@ -119,7 +121,7 @@ class Model {
   }
 
   OffsetChange& add_request(std::int32_t partition, OffsetChange change) {
-    return requests_.emplace_back(Request{partition, change}).change;
+    return requests_.emplace_back(Request{partition, std::move(change)}).change;
   }
 
   void commit_as(const GroupClient& client) {
@@ -221,6 +223,9 @@ class Model {
     run_.note("rewind to {}", end);
     run_.reach("rewind", is_beyond);
     rewound_to_.insert(end);
+    for (Request& one : requests_)
+      if (one.partition == 0 && one.change.kind == Kind::commit_pending)
+        one.change.rewound_to.push_back(end);
     OffsetChange& change = add_request(0, {Kind::rewind, end});
     coordinator_->rewind({{"t", 0}, topic_id_, end}, [&change](const stream::Status& status) {
       change.is_acknowledged = status.ok();

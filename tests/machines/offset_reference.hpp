@@ -21,6 +21,8 @@ struct OffsetChange {
   std::int64_t offset = -1;
   std::int64_t producer = -1;
   bool is_acknowledged = false;  // otherwise it may or may not take effect
+  std::vector<std::int64_t>
+      rewound_to{};  // by rewinds during its write, which may lower its offset
 };
 
 struct OffsetState {
@@ -85,6 +87,8 @@ class OffsetReference {
       std::vector<OffsetChange> rest = left;
       rest.erase(rest.begin() + static_cast<std::ptrdiff_t>(i));
       explore(state.after(left[i]), rest);
+      for (const std::int64_t end : left[i].rewound_to)
+        explore(state.after({left[i].kind, std::min(left[i].offset, end), left[i].producer}), rest);
     }
   }
 

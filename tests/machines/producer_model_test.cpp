@@ -337,7 +337,7 @@ class Model {
 };
 
 TEST_CASE("machines: producer state follows the history of its partition", "[machines]") {
-  check_model(660,
+  check_model(1320,
               {"duplicate", to_text(Errc::out_of_order_sequence_number),
                to_text(Errc::invalid_producer_epoch), to_text(Errc::invalid_txn_state),
                to_text(Errc::transaction_coordinator_fenced), "late batch",

@@ -35,8 +35,10 @@ class Model {
         use_log(leader_or(node));
       else if (choice < 78)
         append(leader_or(node));
-      else if (choice < 85)
+      else if (choice < 83)
         inject_fault(run_.one_in(2) ? node : leader_or(node));
+      else if (choice < 88)
+        repeat_messages();
       else
         tick();
       for (std::uint64_t left = run_.below(24); left > 0 && run_event(); --left) continue;
@@ -100,7 +102,8 @@ class Model {
     if (!is_calm_ && run_.one_in(8)) std::swap(network_.front(), run_.one_of(network_));
     const ModelMessage message = std::move(network_.front());
     network_.pop_front();
-    if (raft::has_kind<raft::ChangeReader, raft::ReaderReport>(message.bytes))
+    if (raft::has_kind<raft::ChangeReader>(message.bytes) ||
+        (raft::has_kind<raft::ReaderReport>(message.bytes) && run_.one_in(8)))
       sent_.push_back(message);
     if (message.from != isolated_ && message.to != isolated_ && (is_calm_ || !run_.one_in(30)))
       deliver(message);
@@ -126,13 +129,19 @@ class Model {
     }
   }
 
+  // Mostly recent ones, whose user still has its name.
+  void repeat_messages() {
+    const std::size_t count = std::min<std::size_t>(sent_.size(), run_.one_in(4) ? 1000 : 12);
+    for (int i = 0; i < 4 && count > 0; ++i) {
+      run_.reach("late message");
+      deliver(sent_[sent_.size() - 1 - run_.pick(count)]);
+    }
+  }
+
   void inject_fault(Node& node) {
     const std::uint64_t choice = run_.below(10);
     if (choice < 2) return restart(node, "loses power");
-    if (choice < 4 && !sent_.empty()) {
-      run_.reach("late message");
-      for (int i = 0; i < 4; ++i) deliver(ModelMessage(run_.one_of(sent_)));
-    } else if (choice < 8) {
+    if (choice < 8) {
       isolated_ = isolated_ == 0 ? node.host.id : 0;
       is_paused_ = run_.one_in(2);
       run_.note("isolated: {}, without ticks: {}", isolated_, is_paused_);
@@ -418,7 +427,7 @@ class Model {
 
 TEST_CASE("machines: replicated readers follow a single table", "[machines]") {
   check_model(
-      330,
+      660,
       {"takeover", "reopening without a change", "removal", "earlier user is refused",
        "name is in use", "unknown outcome", "full disk", "late message", "has failed",
        "loses power while it starts", "table is ahead of its log", "finished records are deleted",

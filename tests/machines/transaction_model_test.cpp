@@ -186,8 +186,8 @@ class Model {
     run_.note("{} call {}: {} by {}/{} {}, commit {}", client.id, call.number,
               names.at(static_cast<std::size_t>(call.kind)), call.producer.id, call.producer.epoch,
               call.target, call.commit);
-    const auto on_result = [this, &client, call,
-                            work = unended_work(client)](const stream::InitProducerResult& result) {
+    const auto on_result = [this, &client, call, work = unended_work(client, call)](
+                               const stream::InitProducerResult& result) {
       receive(client, call, {result.status.code, result.producer}, work.get());
     };
     const auto on_error = [on_result](Errc error) { on_result({{error}}); };
@@ -217,8 +217,11 @@ class Model {
       coordinator_->handle(stream::FenceTransaction{call.producer, partition}, on_error);
   }
 
-  // In version 1, an end that follows another request may be for the next transaction.
-  static std::shared_ptr<Work> unended_work(const Client& client) {
+  // Version 1 keeps the epoch, so an end after another request may be for the next transaction.
+  static std::shared_ptr<Work> unended_work(const Client& client, const Call& call) {
+    const bool has_ended_in_epoch =
+        client.reference.is_decided() && client.reference.stored().producer == call.producer;
+    if (has_ended_in_epoch && call.kind == Kind::end_epoch) return nullptr;
     const bool is_first = client.calls.size() == 1 || client.calls.rbegin()[1].kind > Kind::fence;
     return is_first && client.work && !client.work->unmarked.empty() ? client.work : nullptr;
   }

@@ -163,7 +163,7 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
     return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
   if (is_current && change.kind == ReaderVerb::remove && !request.is_confirmed) {
     confirm_leader(request);
-    return std::nullopt;
+    return request.is_confirmed ? check_poll(request) : std::nullopt;
   }
   if (is_current && row == nullptr && change.kind == ReaderVerb::remove) return Offset{};
   if (row != nullptr && row->owner != poll.owner) {  // the replies may be older than this user
