@@ -85,5 +85,19 @@ TEST_CASE("machines: a failed commit of offsets cannot outlast its transaction",
   CHECK_FALSE(group.table.has_doubtful_writes());
 }
 
+TEST_CASE("machines: a rewind repeats all of a commit whose write fails", "[machines]") {
+  OneGroup group;
+  const auto ignore = [](const auto&) {};
+  group.coordinator->handle(stream::CommitOffsets{{"g"}, {{{"t", 0}, 3}}, "x", {1, 0}}, ignore);
+  group.end_writes(Outcome::stored);
+  group.coordinator->handle(stream::CommitOffsets{{"g"}, {{{"t", 0}, 9}}}, ignore);
+  group.coordinator->rewind({{"t", 0}, stream::Uuid{1}, 5}, ignore);
+  group.table.end_next(Outcome::refused);
+  group.end_writes(Outcome::stored);
+  const auto stored = group.table.scan("");
+  REQUIRE(stored.size() == 1);  // the transaction's earlier offset is gone
+  CHECK(stream::StoredOffset::decode(stored[0].value.value()).value().offset == 5);
+}
+
 }  // namespace
 }  // namespace varve::test::machines::rare_cases

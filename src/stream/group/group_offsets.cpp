@@ -188,6 +188,7 @@ Store::Changes GroupOffsets::complete(const std::string& group, std::int64_t pro
 }
 
 // A write in progress may fail, so a key is written again if any of its values is beyond the end.
+// The partition's other changes in progress go with it, or a failed write would take effect in part.
 Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffsets& request) const {
   const TopicPartition& partition = request.partition;
   const auto is_lost = [&](const std::optional<StoredOffset>& value) {
@@ -196,9 +197,7 @@ Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffset
   };
   std::map<std::string, std::optional<StoredOffset>> latest;
   const auto add = [&](const GroupKey& key, const std::optional<StoredOffset>& value) {
-    if (!is_lost(value) && latest.empty()) return;
-    if (std::string encoded = key.encode(); is_lost(value) || latest.contains(encoded))
-      latest[std::move(encoded)] = value;
+    if (is_lost(value)) latest[key.encode()] = value;
   };
   if (const auto found = committed_.find(partition); found != committed_.end())
     add({GroupKey::Kind::offset, group, partition}, found->second);
@@ -209,6 +208,10 @@ Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffset
   for (const std::vector<Change>& write : writes_)
     for (const auto& [key, value] : write)
       if (key.partition == partition) add(key, value);
+  if (latest.empty()) return {};
+  for (const std::vector<Change>& write : writes_)
+    for (const auto& [key, value] : write)
+      if (key.partition == partition) latest[key.encode()] = value;
 
   Store::Changes changes;
   for (auto& [key, value] : latest) {
