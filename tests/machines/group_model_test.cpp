@@ -336,13 +336,18 @@ class Model {
 
   // A failed request may still take effect in a crash, unless its transaction has ended.
   void keep_doubtful_requests() {
+    // The reference would take such a request for a later one than the commits that it overlapped.
+    const bool has_overlapped = std::ranges::any_of(requests_, [](const Request& one) {
+      return one.change.kind == Kind::commit_pending && one.change.is_acknowledged;
+    });
     doubtful_.splice(doubtful_.end(), requests_);
     std::erase_if(doubtful_, [&](const Request& one) {
       const OffsetChange& change = one.change;
       if (change.producer >= 0 && !producer_with(change.producer).is_open) return true;
       return change.is_acknowledged || (change.kind == Kind::end_abort && change.producer < 0);
     });
-    if (doubtful_.size() > 3) table_.undo_doubtful_writes();
+    if (doubtful_.size() > 3 || (has_overlapped && !doubtful_.empty()))
+      table_.undo_doubtful_writes();
     if (!table_.has_doubtful_writes()) doubtful_.clear();
   }
 
