@@ -19,9 +19,10 @@ def main() -> int:
         if count != 1:
             stale += 1
             print(f"{mutant['name']}: its text occurs {count} times in {mutant['file']}")
-        elif not all(":" in test or test in ("crash", "sim") for test in mutant["tests"]):
+        elif not all(":" in test or test in ("crash", "sim", "cluster_sim")
+                     for test in mutant["tests"]):
             stale += 1
-            print(f"{mutant['name']}: each test must be FOLDER:FILTER, crash or sim")
+            print(f"{mutant['name']}: each test must be FOLDER:FILTER, crash, sim or cluster_sim")
     print(f"{len(mutants) - stale} of {len(mutants)} mutants apply")
     return 1 if stale or not mutants else 0
 

@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mutant_overlay import Overlays
@@ -19,13 +19,15 @@ class Mutant:
     file: Path  # not a header, whose functions this build inlines
     text: str
     switches: list[str]
+    plan: str = "tiny"
 
 
 def run_seed(program: Path, mutant: Mutant, seed: int, schedule: int) -> str:
     """Returns why the seed fails, or nothing."""
     switches = ["--with", ",".join(mutant.switches)] if mutant.switches else []
     command = [str(program), "--seed", str(seed), "--schedule", str(schedule), "--keep-going"]
-    run = subprocess.run([*command, *switches], capture_output=True, text=True, errors="replace")
+    run = subprocess.run([*command, "--plan", mutant.plan, *switches], capture_output=True,
+                         text=True, errors="replace")
     return (run.stdout.partition(". Repeat")[0] or run.stderr) if run.returncode != 0 else ""
 
 
@@ -36,19 +38,26 @@ def is_cause(program: Path, unchanged: Path, mutant: Mutant, seed: int) -> bool:
 
 
 def search(mutant: Mutant, overlays: Overlays, first_seed: int, seconds: int) -> tuple[bool, str]:
-    """Returns whether a seed fails only with the mutant, and a line that says so."""
+    """Returns whether a seed fails only with the mutant, and a line that says so.
+
+    Tiny and long plans take turns, and each kind gets `seconds`.
+    """
     with tempfile.TemporaryDirectory(dir=overlays.build) as scratch:
         program = (overlays.compile(mutant.file, mutant.text, Path(scratch), "-O1")
                    and overlays.link(PROGRAM, Path(scratch)))
         if not isinstance(program, Path):
             return False, "UNUSABLE: it does not build"
-        seed, deadline = first_seed, time.monotonic() + seconds
-        while time.monotonic() < deadline:
-            failure = run_seed(program, mutant, seed, 0)
-            if failure and is_cause(program, overlays.build / PROGRAM, mutant, seed):
-                return True, f"red by {failure}"
-            seed += 1
-    return False, f"GREEN in {seed - first_seed} seeds"
+        seeds = {"tiny": 0, "long": 0}
+        spent = dict.fromkeys(seeds, 0.0)
+        while spent[plan := min(spent, key=spent.__getitem__)] < seconds:
+            began, seed = time.monotonic(), first_seed + seeds[plan]
+            planned = replace(mutant, plan=plan)
+            failure = run_seed(program, planned, seed, 0)
+            if failure and is_cause(program, overlays.build / PROGRAM, planned, seed):
+                return True, f"red by the {plan} plan of {failure}"
+            seeds[plan] += 1
+            spent[plan] += time.monotonic() - began
+    return False, f"GREEN in {seeds['tiny']} tiny and {seeds['long']} long plans"
 
 
 def finds_all(root: Path, mutants: list[Mutant], first_seed: int, seconds: int) -> bool:

@@ -9,7 +9,7 @@ raft_seeds() {
   done
 }
 
-# The shares are seconds of each minute.
+# The shares are seconds of each minute. The cluster simulator divides its own among tiny and long plans.
 timed_soak_stage() {
   local tests=build/cluster-sim/tests
   local cluster=("$tests/cluster_sim/varve_cluster_sim" --seed "$first_seed" --counters)

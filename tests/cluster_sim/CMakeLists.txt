@@ -4,9 +4,10 @@ add_executable(varve_cluster_sim aim.cpp audit.cpp causes.cpp clients.cpp clocks
                                  fetch_sessions.cpp floods.cpp inspections.cpp keepsakes.cpp
                                  ledger.cpp losses.cpp machines.cpp main.cpp memberships.cpp node.cpp
                                  offsets.cpp operations.cpp outages.cpp outsider.cpp pipeline.cpp
-                                 plan.cpp progress.cpp promises.cpp queues.cpp run.cpp
+                                 plan.cpp progress.cpp promises.cpp queues.cpp replicas.cpp run.cpp
                                  scenarios.cpp sequences.cpp situations.cpp stops.cpp store.cpp
-                                 synced_logs.cpp timeline.cpp upgrade.cpp votes.cpp world.cpp writes.cpp)
+                                 synced_logs.cpp timeline.cpp tiny_plan.cpp upgrade.cpp votes.cpp
+                                 world.cpp writes.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
@@ -21,28 +22,34 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_add_sweep("cluster sim: brokers keep their promises through faults" cluster_sim varve_cluster_sim
-                BRIEF --seed 1 FULL --seed 1 --seeds 3)
-varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim varve_cluster_sim
-                BRIEF --with write-caching --seed 2035 FULL --with write-caching --seed 2035 --seeds 2)
-varve_cluster_sim_test("queues and the archive keep their records" --with archive,queues --seed 1857)
-varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
-varve_cluster_sim_test("a queue with blocked dead letters has a finding at a held level"
-                       --with held-level,queues --seed 14 --steps 1,19
-                       --reach explained.dead-letters-blocked,explained.queue-full)
-varve_cluster_sim_test("the level rises under faults, and a full queue has a finding"
-                       --with held-level,queues --seed 8 --steps 1,25,28,27
-                       --reach step.finish_upgrade,explained.queue-full)
-varve_cluster_sim_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
-varve_cluster_sim_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
-set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
-                  "cluster sim: queues keep delays and dead letters" APPEND PROPERTY LABELS full)
-varve_cluster_sim_test("a remount counts as a lost cache" --seed 70
+# A seed takes another course whenever the brokers change, so a test names what it must reach.
+varve_add_sweep("cluster sim: brokers keep their promises in rare operations" cluster_sim varve_cluster_sim
+                BRIEF --seed 0 --seeds 23 --reach strike.after_restart
+                FULL --seed 0 --seeds 66 --reach strike.after_restart)
+varve_cluster_sim_test("a restored cluster claims its archive" --plan restore-archive --reach step.claim)
+varve_cluster_sim_test("a remount counts as a lost cache" --plan lose-cache
                        --reach step.remount_all,event.write_cache_lost)
+varve_cluster_sim_test("a queue with blocked dead letters has a finding at a held level"
+                       --plan block-dead-letters --with held-level
+                       --reach explained.dead-letters-blocked,explained.queue-full)
+
+function(varve_cluster_sim_long_test name)
+  varve_cluster_sim_test("${name}" --plan long ${ARGN})
+  set_property(TEST "cluster sim: ${name}" APPEND PROPERTY LABELS full)
+endfunction()
+
+varve_cluster_sim_long_test("brokers keep their promises through long plans" --seed 1 --seeds 2)
+varve_cluster_sim_long_test("write caching loses only what it may" --with write-caching --seed 2035)
+varve_cluster_sim_long_test("queues and the archive keep their records" --with archive,queues --seed 1857)
+varve_cluster_sim_long_test("queues keep delays and dead letters" --with queues --seed 2)
+varve_cluster_sim_long_test("brokers keep them through a backup" --seed 118 --reach step.back_up)
+varve_cluster_sim_long_test("brokers keep them through aimed faults" --seed 4 --reach step.aim)
+varve_cluster_sim_long_test("a long plan repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
+
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a stalled backup yields to producers" --scenario backup-yields)
-varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
+varve_cluster_sim_test("a seed repeats exactly" --plan restore-snapshots --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 
 foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over

@@ -35,17 +35,32 @@ Node& Aim::await_turn(const Step& step) {
 }
 
 void Aim::arm(std::uint64_t seed) {
+  ++orders_;
   random_ = Random(seed);
-  strikes_left_ = pick_number(random_, 1, 4);
+  strikes_left_ = pick_number(random_, 1, world_.features.is_tiny ? 2 : 4);
   choose_target();
+}
+
+void Aim::arm_for_restart(std::uint64_t seed) {
+  arm(seed);
+  strikes_left_ = 1;
+  choose_restart();
 }
 
 void Aim::disarm() {
   strikes_left_ = 0;
+  ++orders_;
   heal();
 }
 
+void Aim::choose_restart() {
+  is_fixed_ = true;
+  target_ = random_.one_in(4) ? "restart.process" : "restart.replica";
+}
+
 void Aim::choose_target() {
+  is_fixed_ = !world_.features.targets.empty();
+  if (is_fixed_) return void(target_ = pick(random_, world_.features.targets));
   if (seen_.empty()) return;
   target_ =
       std::next(seen_.begin(), static_cast<std::ptrdiff_t>(random_.below(seen_.size())))->first;
@@ -58,8 +73,8 @@ void Aim::see(std::string_view event) {
   if (host == 0) return;
   const int times = ++seen_[std::string(event)];
   if (strikes_left_ == 0 || sighted_ != nullptr) return;
-  if (!(times <= rare_max && random_.one_in(4 * static_cast<unsigned>(times))) &&
-      !(event == target_ && random_.one_in(2)))
+  if (!(!is_fixed_ && times <= rare_max && random_.one_in(4 * static_cast<unsigned>(times))) &&
+      !(event == target_ && (is_fixed_ || random_.one_in(2))))
     return;
   note(Detail::steps, fmt::format("is sighted at {}", event));
   sighted_ = &world_.node(host);
@@ -70,6 +85,10 @@ void Aim::strike(Node& node) {
   auto fault = pick<std::string_view>(
       random_, {"kill", "kill", "cut_power", "cut_power", "cut_all_power", "cut_all_power",
                 "fail_disk", "fill_disk", "isolate", "pause"});
+  if (target_.starts_with("restart.") && is_fixed_) {
+    fault = pick<std::string_view>(random_, {"kill", "cut_power", "cut_power", "cut_all_power"});
+    count("strike.after_restart");
+  }
   if (fault == "fail_disk" && !world_.repairs.lose_disk(node)) fault = "kill";
   note(Detail::steps, fmt::format("strike: {} n{}", fault, node.host.id));
   count(fmt::format("strike.{}", fault));
@@ -100,9 +119,13 @@ void Aim::watch() {
     if (strikes_left_ == 0) continue;
     --strikes_left_;
     strike(*sighted_);
-    scheduler().sleep(pick<Time>(random_, {20ms, 500ms, 4s}));
+    const bool crashes_again = !sighted_->is_running() && random_.one_in(3);
+    const std::uint64_t orders = orders_;
+    scheduler().sleep(world_.features.paced(pick<Time>(random_, {20ms, 500ms, 4s})));
     heal();
-    choose_target();
+    if (orders != orders_) continue;
+    if (crashes_again) ++strikes_left_;
+    crashes_again ? choose_restart() : choose_target();
   }
 }
 

@@ -21,12 +21,15 @@ class Aim {
   Node& await_turn(const Step& step);
 
   void arm(std::uint64_t seed);
+  // Crashes the next node that starts, during its recovery or when a replica has just been opened.
+  void arm_for_restart(std::uint64_t seed);
   // Also ends the fault of the last strike. Call it before anything that needs nodes to stay up or down.
   void disarm();
 
  private:
   std::int32_t holder_of(Role role, Random& random);
   void choose_target();
+  void choose_restart();
   void strike(Node& node);
   void heal();
 
@@ -34,7 +37,9 @@ class Aim {
   Random random_{0};
   std::map<std::string, int, std::less<>> seen_;
   int strikes_left_ = 0;
-  std::string target_;  // an event that need not be rare
+  std::uint64_t orders_ = 0;  // rises when it is armed or disarmed
+  std::string target_;        // an event that need not be rare
+  bool is_fixed_ = false;     // the first such event counts, and no other
   std::string_view cue_;
   Node* sighted_ = nullptr;
   std::vector<Node*> struck_;

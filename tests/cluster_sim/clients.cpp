@@ -276,7 +276,7 @@ Result<void> share(World& world, Broker& broker, int node) {
 
 void pace(const World& world, Time interval) {
   do {
-    scheduler().sleep(scheduler().vary(interval * world.features.nodes));
+    scheduler().sleep(scheduler().vary(world.features.paced(interval) * world.features.nodes));
   } while (!world.clients_write);
 }
 

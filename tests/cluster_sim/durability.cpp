@@ -53,7 +53,7 @@ const Durability::Archived& Durability::archived(const std::string& key, std::st
 
 // `ids` are in the order of their offsets.
 void Durability::require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
-                                 std::string_view rule) {
+                                 std::string_view rule, const Node* only) {
   const Ledger& ledger = world_.ledger;
   const std::string name = ledger.partitions()[in].name();
   std::vector<std::pair<RecordId, int>> lacking;
@@ -72,6 +72,7 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
       });
   for (Node& node : world_.nodes) {
     if (lacking.empty()) return;
+    if (only != nullptr && &node != only) continue;
     const simos::Outside at_once;
     const Fetched found = logs_.records(node, name, ledger.record(lacking[0].first).offset);
     for (auto& [id, missing] : lacking) {
@@ -82,14 +83,21 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
   }
   for (const auto& [id, missing] : lacking) {
     if (!ledger.record(id).is_excused && !ledger.may_be_gone(id))
-      violate(rule, fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing,
-                                still_needed(copies)));
-    released_.insert(id);
+      violate(rule, only != nullptr
+                        ? fmt::format("node {} lacks {}", only->host.id, ledger.describe(id))
+                        : fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing,
+                                      still_needed(copies)));
+    if (only == nullptr) released_.insert(id);
   }
 }
 
+// Opening the logs for each record would take half of a run's time.
+bool Durability::skips_record() {
+  return world_.features.is_light || (world_.features.is_tiny && !scheduler().random().one_in(8));
+}
+
 void Durability::check_acknowledged(RecordId id) {
-  if (world_.features.is_light) return;
+  if (skips_record()) return;
   const Ledger::Record& record = world_.ledger.record(id);
   const Topic& topic = world_.ledger.partitions()[record.partition].topic;
   // A late reply may follow a move, or the compaction of an aborted record.
@@ -101,7 +109,7 @@ void Durability::check_acknowledged(RecordId id) {
 }
 
 void Durability::check_visible(RecordId id) {
-  if (world_.features.is_light || !checked_.insert(id).second) return;
+  if (!checked_.insert(id).second || skips_record()) return;
   const PartitionId in = world_.ledger.record(id).partition;
   require_records(in, {id}, committed_copies(world_.ledger.partitions()[in].topic),
                   is_synced_first);
@@ -113,6 +121,28 @@ void Durability::check_partition(PartitionId id) {
   for (const auto& entry : partition.records)
     if (world_.ledger.is_stored(entry.second)) stored.push_back(entry.second);
   require_records(id, stored, committed_copies(partition.topic), stays_synced);
+}
+
+void Durability::check_replica(Node& node, PartitionId in, std::int64_t begin,
+                               std::int64_t committed, std::int64_t durable) {
+  constexpr const char* rule = "what a replica calls durable is on its own disk";
+  const Ledger::Partition& partition = world_.ledger.partitions()[in];
+  if (node.host.id == world_.features.fragile_node) return;  // damage may stay unread
+  if (durable > committed) {
+    const std::int64_t synced = [&] {
+      const simos::Outside at_once;
+      return logs_.end_offset(node, partition.name());
+    }();
+    if (synced < durable)
+      violate(rule, fmt::format("node {} has {} up to {}, not {}", node.host.id, partition.name(),
+                                synced, durable));
+  }
+  if (partition.lost_end > 0) return;  // it may still have other records at the same offsets
+  const std::int64_t end = std::min(committed, durable);
+  std::vector<RecordId> stored;
+  for (const auto& [offset, id] : partition.records)
+    if (begin <= offset && offset < end && world_.ledger.is_stored(id)) stored.push_back(id);
+  require_records(in, stored, 1, rule, &node);
 }
 
 void Durability::require_entries(Table table, const std::vector<TablePromise>& entries) {

@@ -17,6 +17,11 @@ class Durability {
   void check_acknowledged(RecordId id);
   void check_visible(RecordId id);
 
+  // This node's disk has the log up to `durable`, and in it the ledger's records in [begin,
+  // committed), unless the archive has them.
+  void check_replica(Node& node, PartitionId in, std::int64_t begin, std::int64_t committed,
+                     std::int64_t durable);
+
   // Checks the entry now. After promise() it must stay, also through a restore.
   void check_entry(const TablePromise& entry);
   void promise(TablePromise entry);
@@ -40,8 +45,10 @@ class Durability {
   const Archived& archived(const std::string& key, std::string_view bytes);
   int still_needed(int copies) const;
   bool is_excused_on(const Node& node, RecordId id) const;
+  bool skips_record();
+  // `only`: count the copies of no other node.
   void require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
-                       std::string_view rule);
+                       std::string_view rule, const Node* only = nullptr);
   void require_entries(Table table, const std::vector<TablePromise>& entries);
   void check_partition(PartitionId id);
   void check_folder(const std::string& folder);

@@ -50,13 +50,22 @@ void Node::start() {
 // Returns only if the broker does not become ready.
 void Node::serve() {
   last_failure = "it is still opening";
+  count("restart.process");
   auto opened = membership ? cluster::open_broker(disk.root(), options, *membership)
                            : stream::Broker::open(disk.root(), options);
   if (!opened) return void(last_failure = opened.error().message());
+  bool is_open = true;
+  simos::Thread& watching = scheduler().spawn(*process_, [&] {
+    if (watcher) watcher(*opened, is_open);
+  });
   for (;; scheduler().sleep(100ms)) {
     const cluster::NodeStatus status = cluster::status(*opened);
     last_failure = status.failure ? status.failure->message() : status.waiting_for;
-    if (status.failure) return;
+    if (status.failure) {
+      is_open = false;
+      scheduler().wake(this);
+      return scheduler().join(watching);
+    }
     if (status.id >= 0) id = status.id;
     if (status.ready) break;
   }

@@ -44,6 +44,9 @@ class Node {
   stream::BrokerOptions options;
   std::optional<cluster::Options> membership;  // nullopt: a single broker
   std::vector<Task> clients;                   // each is called again when it returns
+  // Runs from the broker's opening on, also before it is ready. It must return once `is_open` is
+  // false; wake(this) follows that change.
+  std::function<void(stream::Broker&, const bool& is_open)> watcher;
   std::function<void(const LogEvent&)> on_event;
   std::int32_t id = -1;      // in the cluster
   bool is_troubled = false;  // a fault may keep it from serving

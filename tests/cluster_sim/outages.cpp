@@ -195,6 +195,7 @@ ActionTable outage_actions() {
       {"hold_request", hold_request},
       {"deliver_request", [](Scene& s) { s.world.store->heal(); }},
       {"aim", [](Scene& s) { s.world.aim.arm(s.random.bits()); }},
+      {"crash_again", [](Scene& s) { s.world.aim.arm_for_restart(s.random.bits()); }},
       {"end_aim", end_aim},
       {"heal", heal_node},
       {"split", split},

@@ -46,7 +46,7 @@ void Outsider::check_era() const {
 
 void Outsider::pace(Time interval) const {
   do {
-    scheduler().sleep(scheduler().vary(interval));
+    scheduler().sleep(scheduler().vary(world.features.paced(interval)));
   } while (!world.clients_write);
   check_era();
 }

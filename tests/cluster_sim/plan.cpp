@@ -14,7 +14,7 @@ class Planner {
       : random_(seed),
         switches_(switches),
         is_busy_(seed % 2 == 1 && !switches.contains("archive")),
-        plan_{seed} {}
+        plan_{.seed = seed, .name = "long"} {}
 
   Plan draw() {
     draw_features();
@@ -400,7 +400,7 @@ class Planner {
 
 }  // namespace
 
-Plan draw_plan(std::uint64_t seed, const Switches& switches) {
+Plan draw_long_plan(std::uint64_t seed, const Switches& switches) {
   return Planner(seed, switches).draw();
 }
 

@@ -73,9 +73,12 @@ struct Features {
   std::vector<Topic> topics{};
   bool write_caching = false;
   Sizes sizes{};
-  bool is_light = false;       // for a scenario: few clients, and no checks that read the disks
+  bool is_light = false;  // for a scenario: few clients, and no checks that read the disks
+  bool is_tiny = false;   // clients are twice as fast, and checks of single records are sampled
+  std::vector<std::string_view> targets{};  // the events at which Aim strikes; empty: any rare one
   unsigned level_holders = 0;  // a bit for each node, by its number, with auto_upgrade off
 
+  Time paced(Time interval) const { return is_tiny && !queues ? interval / 2 : interval; }
   bool holds_level(int node) const { return (level_holders & (1u << node)) != 0; }
   bool has_share_consumer(int node) const { return share_group && node <= 2; }
   std::string describe() const;
@@ -100,9 +103,11 @@ struct Plan {
   std::vector<Step> steps{};
   std::uint64_t schedule = 0;  // varies the order of threads
   std::string scenario{};      // after the steps
+  std::string_view name{};     // "long", or the operation of a tiny plan
 };
 
-Plan draw_plan(std::uint64_t seed, const Switches& switches);
+// Two or three episodes of faults, with many features at once.
+Plan draw_long_plan(std::uint64_t seed, const Switches& switches);
 // A small cluster with light traffic, for one of scenarios().
 Plan draw_scenario(std::uint64_t seed, std::string name);
 

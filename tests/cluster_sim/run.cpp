@@ -6,6 +6,7 @@
 #include "cluster_sim/coverage.hpp"
 #include "cluster_sim/keepsakes.hpp"
 #include "cluster_sim/outsider.hpp"
+#include "cluster_sim/replicas.hpp"
 #include "cluster_sim/votes.hpp"
 
 namespace varve::cluster_sim {
@@ -21,6 +22,8 @@ void connect_checks(World& world) {
     node.on_event = [&world, &node](const LogEvent& event) {
       if (world.features.is_light) return;
       if (event.name == "partition_recovered" || event.name == "producers_incomplete") ++world.era;
+      if (event.name == "opened" && text_field(event, "log").find("/_") == std::string_view::npos)
+        scheduler().wake(&node);
       if (event.name == "partition_recovered") world.ledger.undo_deletions();
       if (event.name == "failed")
         world.see_failed_log(node, fs::path(text_field(event, "log")).filename().native());
@@ -30,6 +33,8 @@ void connect_checks(World& world) {
     };
   }
   if (world.features.is_light) return;
+  for (Node& node : world.nodes)
+    node.watcher = std::bind_front(watch_replicas, std::ref(world), std::ref(node));
   watch_votes(world);
   on_each_count([&world](std::string_view event) {
     if (event.starts_with("client.")) world.counted_at[std::string(event)] = scheduler().now();

@@ -11,7 +11,8 @@ namespace {
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
     {"check",
-     "accepted delivery_after_loss endangered probe removed_tombstone share_pages stop_refused "
+     "accepted delivery_after_loss endangered probe removed_tombstone replica share_pages "
+     "stop_refused "
      "stuck_client "
      "stuck_queue vote"},
     {"client",
@@ -31,7 +32,7 @@ const std::map<std::string, std::string> situations_by_prefix{
     {"message", "asleep fetched forgotten image_part install_snapshot suspect_vote timeout_now"},
     {"step", "cued"},
     {"store", "failure held"},
-    {"strike", "cut_all_power cut_power fail_disk fill_disk isolate kill pause"}};
+    {"strike", "after_restart cut_all_power cut_power fail_disk fill_disk isolate kill pause"}};
 
 }  // namespace
 

@@ -30,8 +30,8 @@ void SyncedLogs::copy(const simos::Disk::Folder& files, const fs::path& to) {
   }
 }
 
-void SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
-                      const std::function<void(const RecordView&)>& visit) {
+std::int64_t SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
+                              const std::function<void(const RecordView&)>& visit) {
   const std::string journal = "_journal";
   const auto luck = pick<double>(random_, {0, 0, 0.5, 1});
   auto folders = node.disk.survivors(
@@ -39,7 +39,7 @@ void SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
         return name == journal || name.substr(0, name.rfind('.')) == stem;
       },
       [&] { return random_.fraction() < luck; });
-  if (folders.size() == folders.count(journal)) return;
+  if (folders.size() == folders.count(journal)) return 0;
   const fs::path root = scratch_ / node.disk.root().filename();
   copy(folders[journal], root / journal);
   folders.erase(journal);
@@ -48,6 +48,7 @@ void SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
   options.codecs = compress::all_codecs();
   options.codecs.push_back(stream::batch_codec());
   options.cipher = cipher_;
+  std::int64_t end = 0;
   for (const auto& [name, files] : folders) {
     copy(files, root / name);
     const auto log = Log::open(root / name, options);
@@ -55,6 +56,8 @@ void SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
     // A writer refuses a log whose journal lacks its lease.
     const auto lacks_journal = [](const Damage& one) { return one.file == "MANIFEST"; };
     if (std::ranges::any_of(log->recovery().lost, lacks_journal)) continue;
+    end = std::max(end, static_cast<std::int64_t>(log->end_offset().value));
+    if (!visit) continue;
     const Offset first = std::max(log->start_offset(), Offset{static_cast<std::uint64_t>(from)});
     Reader reader = log->reader(first, {.visible = Visible::appended});
     // After damage, the reader stands behind it.
@@ -63,6 +66,11 @@ void SyncedLogs::read(Node& node, const std::string& stem, std::int64_t from,
       if (reader.status() || reader.next_offset() == before) break;
     }
   }
+  return end;
+}
+
+std::int64_t SyncedLogs::end_offset(Node& node, const std::string& partition) {
+  return read(node, partition, 0, {});
 }
 
 Fetched SyncedLogs::records(Node& node, const std::string& partition, std::int64_t from) {

@@ -16,11 +16,13 @@ class SyncedLogs {
 
   // Of a partition, from an offset on. Uncommitted and aborted records count.
   Fetched records(Node& node, const std::string& partition, std::int64_t from);
+  std::int64_t end_offset(Node& node, const std::string& partition);
   Values table(Node& node, const std::string& folder);
 
  private:
-  void read(Node& node, const std::string& stem, std::int64_t from,
-            const std::function<void(const RecordView&)>& visit);
+  // Returns the end offset.
+  std::int64_t read(Node& node, const std::string& stem, std::int64_t from,
+                    const std::function<void(const RecordView&)>& visit);
   void copy(const simos::Disk::Folder& files, const fs::path& to);
 
   const fs::path scratch_;
