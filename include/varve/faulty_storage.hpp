@@ -81,6 +81,13 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
   // Nothing here changes, so that one can look at many ends of the same story.
   Result<void> copy_medium(PowerCut cut, StorageBackend& medium) const;
 
+  // Returns what killing the process at this moment would leave: a storage that shows the same
+  // files, and in which the same changes are not durable yet. A later power cut can still undo them.
+  // It keeps its files in `inner`, which has none yet, and has no faults, hook or locks. Nothing
+  // here changes. Errors: those of the two inner storages.
+  Result<std::shared_ptr<FaultyStorage>> copy_after_kill(
+      std::shared_ptr<StorageBackend> inner) const;
+
   // Changes one bit of a file, cached and durable, as rot does.
   Result<void> flip_bit(std::string_view name, std::uint64_t bit);
 

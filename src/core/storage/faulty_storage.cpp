@@ -341,6 +341,15 @@ Result<void> FaultyStorage::copy_medium(PowerCut cut, StorageBackend& medium) co
   return state_->files.copy_medium(Dice(cut.seed, cut.keep), medium);
 }
 
+Result<std::shared_ptr<FaultyStorage>> FaultyStorage::copy_after_kill(
+    std::shared_ptr<StorageBackend> inner) const {
+  auto copy = std::make_shared<FaultyStorage>(std::move(inner));
+  const std::lock_guard power(state_->power);
+  const std::lock_guard lock(state_->mutex);
+  if (auto copied = state_->files.copy_to(copy->state_->files); !copied) return copied.error();
+  return copy;
+}
+
 Result<void> FaultyStorage::flip_bit(std::string_view name, std::uint64_t bit) {
   const std::lock_guard power(state_->power);
   const std::lock_guard lock(state_->mutex);

@@ -226,7 +226,12 @@ Result<void> SimulatedDisk::copy_medium(const Dice& dice, StorageBackend& medium
     VARVE_TRY(image.cut(seen, dice.about(name)));
     VARVE_TRY(image.write_to(medium, name));
   }
-  // Of the files that were not touched nothing is unsynced.
+  VARVE_TRY(copy_untracked(medium));
+  return medium.sync_names();
+}
+
+// Of the files that were not touched nothing is unsynced.
+Result<void> SimulatedDisk::copy_untracked(StorageBackend& to) const {
   VARVE_TRY_ASSIGN(const auto entries, inner_->list());
   for (const FileEntry& entry : entries) {
     const auto known = names_.find(entry.name);
@@ -235,9 +240,50 @@ Result<void> SimulatedDisk::copy_medium(const Dice& dice, StorageBackend& medium
     Inode inode(entry.name);
     VARVE_TRY_ASSIGN(auto reader, inner_->open(entry.name, OpenMode::read));
     VARVE_TRY(inode.load(std::move(reader)));
-    VARVE_TRY(inode.image_.write_to(medium, entry.name));
+    VARVE_TRY(inode.image_.write_to(to, entry.name));
   }
-  return medium.sync_names();
+  return {};
+}
+
+// A file that has lost its name stays open, because a power loss can bring the name back.
+Result<std::shared_ptr<Inode>> SimulatedDisk::copy_tracked(Inode& inode, StorageBackend& to) const {
+  const auto named = names_.find(inode.name_);
+  const bool has_name = named != names_.end() && named->second.get() == &inode;
+  std::string name = inode.name_;
+  while (!has_name && to.stat(name)) name += '~';
+
+  const std::lock_guard lock(inode.mutex_);
+  VARVE_TRY_ASSIGN(const SimulatedFile::Seen seen, inode.look());
+  SimulatedFile visible;
+  VARVE_TRY(visible.load(seen));
+  VARVE_TRY(visible.write_to(to, name));
+  auto copy = std::make_shared<Inode>(inode.name_);
+  VARVE_TRY_ASSIGN(copy->reader_, to.open(name, OpenMode::read));
+  copy->image_ = inode.image_;
+  copy->tracked_ = true;
+  if (!has_name) VARVE_TRY(to.remove(name));
+  return copy;
+}
+
+Result<void> SimulatedDisk::copy_to(SimulatedDisk& copy) const {
+  copy.names_ = names_;
+  copy.durable_names_ = durable_names_;
+  copy.unsynced_ = unsynced_;
+  std::map<const Inode*, std::shared_ptr<Inode>> copies;
+  const auto replace = [&](std::shared_ptr<Inode>& inode) -> Result<void> {
+    std::shared_ptr<Inode>& made = copies[inode.get()];
+    if (made == nullptr) {
+      VARVE_TRY_ASSIGN(made, copy_tracked(*inode, *copy.inner_));
+    }
+    inode = made;
+    return {};
+  };
+  for (Names* const names : {&copy.names_, &copy.durable_names_}) {
+    std::erase_if(*names, [](const auto& entry) { return !entry.second->tracked_; });
+    for (auto& [name, inode] : *names) VARVE_TRY(replace(inode));
+  }
+  for (NameChange& change : copy.unsynced_) VARVE_TRY(replace(change.inode));
+  return copy_untracked(*copy.inner_);
 }
 
 void SimulatedDisk::flipped(std::string_view name, std::uint64_t bit) {

@@ -87,6 +87,9 @@ class SimulatedDisk {
   // Copies into `medium` what a loss of power would leave.
   Result<void> copy_medium(const Dice& dice, StorageBackend& medium) const;
 
+  // Gives `copy`, which has no files yet, the same files with the same unsynced changes.
+  Result<void> copy_to(SimulatedDisk& copy) const;
+
   // A bit of the file was changed in the inner storage: on the medium, too.
   void flipped(std::string_view name, std::uint64_t bit);
 
@@ -106,6 +109,8 @@ class SimulatedDisk {
   Result<void> track(Inode& inode);
   Result<std::shared_ptr<Inode>> track(std::string_view name);
   Names names_after(const Dice& dice) const;
+  Result<void> copy_untracked(StorageBackend& to) const;
+  Result<std::shared_ptr<Inode>> copy_tracked(Inode& inode, StorageBackend& to) const;
 
   std::shared_ptr<StorageBackend> inner_;
   Names names_;          // of the files opened or renamed so far; of others nothing is unsynced

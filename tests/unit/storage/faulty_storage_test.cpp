@@ -605,5 +605,46 @@ TEST_CASE("faulty storage: what a loss of power would leave is what one leaves",
   CHECK(copy.contents() == rig.contents());
 }
 
+TEST_CASE("faulty storage: a copy after a kill shows all changes, and can still lose them",
+          "[storage][faulty]") {
+  const Rig rig;
+  REQUIRE(make_file(*rig.inner, "untouched", "from before")->sync());
+  const auto changed = rig.durable_file("changed", std::string(5000, 'a'));
+  const auto failed = rig.durable_file("failed", "durable");
+  rig.durable_file("replaced", "old");
+  rig.durable_file("removed", "comes back");
+  const Contents durable = rig.contents();
+  write_text(*changed, 100, std::string(3000, 'b'));
+  write_text(*failed, 0, "cached!");
+  rig.storage->inject({.ops = {StorageOp::sync}});
+  REQUIRE(!failed->sync());
+  REQUIRE(make_file(*rig.storage, "new", "new")->sync());
+  REQUIRE(rig.storage->rename("new", "replaced"));
+  REQUIRE(rig.storage->remove("removed"));
+
+  const Contents visible = rig.contents();
+  Rig copy;
+  copy.storage = rig.storage->copy_after_kill(copy.inner).value();
+  CHECK(copy.contents() == visible);
+
+  SECTION("a power cut leaves the same of both") {
+    const PowerCut cut{.seed = 7, .keep = GENERATE(0.0, 0.3, 0.7, 1.0)};
+    REQUIRE(copy.storage->cut_power(cut));
+    REQUIRE(rig.storage->cut_power(cut));
+    CHECK(copy.contents() == rig.contents());
+  }
+  SECTION("syncs make the copy durable, except for what a failed one has lost") {
+    for (const char* name : {"changed", "failed"})
+      REQUIRE(open_file(*copy.storage, name, OpenMode::write)->sync());
+    REQUIRE(copy.storage->sync_names());
+    REQUIRE(copy.storage->cut_power(keep_none));
+    Contents expected = visible;
+    expected["failed"] = "durable";
+    CHECK(copy.contents() == expected);
+    REQUIRE(rig.storage->cut_power(keep_none));
+    CHECK(rig.contents() == durable);
+  }
+}
+
 }  // namespace
 }  // namespace varve
