@@ -121,6 +121,31 @@ TEST_CASE("journal: closed and idle logs do not need it", "[journal]") {
   CHECK(journaled(Log::open(machine.path("a")).value()) == Values{"one"});
 }
 
+TEST_CASE("journal: it keeps a lease until the manifest without it is durable", "[journal]") {
+  Machine machine;
+  for (const char* name : {"a", "journal"})
+    machine.disks[name] = std::make_shared<FaultyStorage>(make_memory_storage());
+  REQUIRE(append_text(machine.join("a"), "one", {}));
+  // Kills the process while it closes the log, before the last sync of the directory.
+  std::map<std::string, Disk> killed;
+  machine.disk("a")->on_call([&](StorageOp op, std::string_view) {
+    if (op != StorageOp::sync_names) return;
+    for (const auto& [name, disk] : machine.disks)
+      killed[name] = disk->copy_after_kill(make_memory_storage()).value();
+  });
+  machine.logs.clear();
+  machine.disk("a")->on_call({});
+  machine.journal.reset();
+  REQUIRE(!has_lease(*killed.at("a")));
+
+  machine.disks = killed;
+  machine.logs.emplace("a", machine.open("a").value());
+  REQUIRE(machine.journal->write_back());
+  machine.cut_power();
+  machine.disks = killed;
+  CHECK(journaled(machine.open("a").value()) == Values{"one"});
+}
+
 TEST_CASE("journal: no log depends on it before it is enabled", "[journal]") {
   bool enabled = false;
   Machine machine;
