@@ -16,6 +16,28 @@
 namespace varve::test {
 namespace {
 
+TEST_CASE("replica: a read-only log ends where an interrupted truncation does", "[log][replica]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  {
+    const LoneReplica replica;
+    Log log = open_log(storage, replica.options());
+    replica.replicator->agrees = false;
+    for (int i = 0; i < 5; ++i) REQUIRE(append_text(log, "old", {}));
+    storage->inject({.ops = {StorageOp::write}, .name = ".log"});
+    REQUIRE(!replica.log().truncate(2));
+    REQUIRE(storage->cut_power({.keep = 1.0}));
+  }
+  storage->clear_faults();
+  const Log reader = open_log(storage, {.access = Access::read_only});
+  CHECK(reader.end_offset() == Offset{2});
+
+  const LoneReplica replica;
+  Log log = open_log(storage, replica.options());
+  CHECK(log.end_offset() == Offset{2});
+  REQUIRE(append_text(log, "new", {}));
+  CHECK(reader.end_offset() == Offset{3});
+}
+
 TEST_CASE("replica: what was taken back is gone for good, wherever it was", "[log][replica]") {
   const bool closes = GENERATE(true, false);
   const int left = GENERATE(0, 1, 2, 11, 29, 30, 47);

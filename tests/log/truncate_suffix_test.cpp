@@ -29,6 +29,26 @@ void append_tagged(Log& log, const std::string& tag, int batches, std::size_t pa
   }
 }
 
+TEST_CASE("truncate_suffix: a read-only log ignores a dropped segment that was rewritten",
+          "[log][suffix]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage);
+  append_tagged(log, "kept", 1);
+  REQUIRE(log.roll());
+  append_tagged(log, "old", 1);
+  REQUIRE(log.truncate_suffix({7}));  // rewrites the second segment
+
+  std::shared_ptr<FaultyStorage> killed;
+  storage->on_call([&](StorageOp op, std::string_view name) {
+    if (op == StorageOp::remove && name.ends_with("5.log") && !killed)
+      killed = storage->copy_after_kill(make_memory_storage()).value();
+  });
+  REQUIRE(log.truncate_suffix({5}));
+  storage->on_call({});
+  REQUIRE(killed);
+  CHECK(open_log(killed, {.access = Access::read_only}).end_offset() == Offset{5});
+}
+
 TEST_CASE("truncate_suffix: keeps exactly the records below the new end", "[log][suffix]") {
   Options options = small_log();
   if (GENERATE(false, true)) options.compression.codec = run_codec();

@@ -241,6 +241,11 @@ Result<void> Follower::catch_up() {
   // Once through what is there, not until there is no more: a busy writer would keep us here for
   // ever.
   for (bool reloaded = false;;) {
+    // Until a replica's truncation is finished, its files hold entries beyond the manifest's end.
+    if (cutting_) {
+      VARVE_TRY_ASSIGN(reloaded, reload());
+      if (cutting_) return {};
+    }
     if (walk_) {
       // A file may have become shorter because there is another writer by now.
       if (auto walked = walk(); !walked) {
@@ -376,6 +381,11 @@ Result<bool> Follower::enter_successor() {
   }
   next.file = *std::move(file);
   if (next.file->header.id < next_segment_id_) return false;  // it was dropped, and is still there
+  // The id of a rewritten segment has no order, so only the manifest tells whether it was dropped.
+  if ((next.file->header.id & compacted_id) != 0) {
+    reloaded_ = {};
+    return false;
+  }
   VARVE_TRY_ASSIGN(next.file_size, next.file->file->size());
   VARVE_TRY(map_whole(next));
   VARVE_TRY_ASSIGN(const bool follows, continues(next));
