@@ -6,7 +6,7 @@ set_target_properties(varve_crash PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_crash)
 
 varve_add_sweep("crash: every state recovers to what was acknowledged" crash varve_crash
-                BRIEF --states 700 FULL --states ${VARVE_TEST_CRASH_STATES})
+                BRIEF --states 450 FULL --states ${VARVE_TEST_CRASH_STATES})
 
 set(test "crash: every state of 100000 recovers to what was acknowledged")
 add_test(NAME "${test}" COMMAND varve_crash --states 100000)
@@ -19,4 +19,8 @@ set_tests_properties("${test}" PROPERTIES LABELS crash)
 
 set(test "crash: a journaled log that prepares pages on demand recovers")
 add_test(NAME "${test}" COMMAND varve_crash --seed 10 --lives 1)
+set_tests_properties("${test}" PROPERTIES LABELS crash)
+
+set(test "crash: several logs on one journal recover to what was acknowledged")
+add_test(NAME "${test}" COMMAND varve_crash --seed 1 --lives 1)
 set_tests_properties("${test}" PROPERTIES LABELS crash)

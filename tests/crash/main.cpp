@@ -81,10 +81,11 @@ class Exploration {
       if (budget_.lives != 0 && life >= budget_.lives) return;
       const std::uint64_t seed = budget_.seed + life;
       Explorer explorer(seed);
-      const std::string wrong = explorer.run();
-      states_ += explorer.states();
+      const Findings& found = explorer.run();
+      const std::string& wrong = found.violation;
+      states_ += found.states;
       ++lives_;
-      trace_ ^= explorer.trace();  // in whatever order lives end
+      trace_ ^= found.trace;  // in whatever order lives end
       if (wrong.empty()) continue;
       ++violations_;
       const std::lock_guard lock(mutex_);

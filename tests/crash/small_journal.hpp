@@ -12,6 +12,9 @@
 
 namespace varve::test {
 
+// So many durable appends give a log a lease, and leave some records only in the journal.
+constexpr int appends_for_lease = 5;
+
 // Returns null for a null storage. Some flushes are too large for this journal.
 inline Result<std::shared_ptr<varve::Journal>> open_small_journal(
     const std::shared_ptr<StorageBackend>& storage, std::uint64_t seed) {

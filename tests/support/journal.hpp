@@ -83,13 +83,19 @@ class Journal {
 
   // Until it returns, and after Errc::failed, either all records from `end` on are gone or none is.
   Result<void> truncate_suffix(Log& log, Offset end) {
-    if (truncating_) return log.truncate_suffix(end);  // the log has failed
+    return truncate_suffix(end, [&] { return log.truncate_suffix(end); });
+  }
+
+  // The same for a replica, which `truncate` truncates.
+  template <class Truncate>
+  Result<void> truncate_suffix(Offset end, Truncate truncate) {
+    if (truncating_) return truncate();  // the log has failed
     truncating_ = Truncation{end.value};
     for (const auto& [offset, entry] : acked_) {
       if (offset + 1 == end.value) truncating_->last_kept = entry.number;
       if (offset >= end.value) truncating_->numbers.push_back(entry.number);
     }
-    auto done = log.truncate_suffix(end);
+    Result<void> done = truncate();
     if (done) {
       finish_truncation();
       durable_below(end);
@@ -218,7 +224,7 @@ class Journal {
                    std::map<std::uint64_t, Entry>& found) const {
     std::uint64_t offset = start;
     std::optional<std::uint64_t> before;
-    Reader reader = log.reader({start});
+    Reader reader = log.reader({start}, {.visible = Visible::appended});
     for (const RecordView& record : reader) {
       const std::string here = " at offset " + std::to_string(offset);
       const bool hole = keys_ != 0 && record.offset.value > offset;

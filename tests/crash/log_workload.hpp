@@ -1,0 +1,238 @@
+// LogWorkload: the random calls that the explorer makes on one open log.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "findings.hpp"
+#include "log_model.hpp"
+
+namespace varve::test {
+
+class LogWorkload {
+ public:
+  // The references outlive it.
+  LogWorkload(OpenLog opened, LogModel& model, Random& random, Findings& findings)
+      : log_(std::move(opened.log)),
+        replica_(opened.replica),
+        model_(model),
+        random_(random),
+        findings_(findings) {}
+
+  void step() {
+    if (replica_ != nullptr) return step_replica();
+    if (model_.kind.compacts && random_.one_in(10)) return compact();
+    if (model_.kind.stores_checkpoints && random_.one_in(6)) return change_checkpoint();
+    switch (random_.below(14)) {
+      case 0:
+        if (model_.kind.compacts) model_.compacted_below = log_.end_offset();
+        return expect(model_.records.tick(log_, model_.kind.retention_bytes, retained_from()),
+                      "tick");
+      case 1:
+        if (const Offset end = log_.end_offset(); log_.sync()) model_.records.durable_below(end);
+        return;
+      case 2:
+        return take_snapshot();
+      case 3:
+        return truncate_prefix();
+      case 4:
+      case 5:
+        return change_pin();
+      case 6:
+        return random_.one_in(3) ? roll() : truncate_suffix();
+      default:
+        return append_any();
+    }
+  }
+
+  // A compressed batch is a frame of its own, which may be written without the mapping.
+  void append(Ack ack) {
+    const bool packs = model_.kind.grows && random_.one_in(2);
+    append(packs ? 6 : 1, ack, packs);
+  }
+
+  void note_durable() { model_.records.durable_below(log_.durable_offset()); }
+
+  // Stays above the records that are committed, or may have superseded others.
+  void truncate_suffix() {
+    const Offset end = log_.end_offset();
+    const std::uint64_t count = random_.between(1, random_.one_in(3) ? 40 : 6);
+    const Offset new_end =
+        std::max({end - count, log_.start_offset(), model_.compacted_below,
+                  model_.checkpoints.offset().value_or(Offset{}), model_.replica.committed()});
+    if (new_end >= end || is_in_doubt_) return;
+    const auto truncate = [&] {
+      if (replica_ == nullptr) return model_.records.truncate_suffix(log_, new_end);
+      return model_.records.truncate_suffix(new_end, [&] { return truncate_replica(new_end); });
+    };
+    expect(model_.pins.lower_to(new_end, truncate), "truncate_suffix");
+  }
+
+  void close() {
+    const Offset end = log_.end_offset();
+    const auto closed = log_.close();
+    if (closed) model_.records.durable_below(end);
+    // On a full disk, a log may close without storing that it did.
+    model_.is_closed = closed && !model_.may_fail;
+    expect(closed, "close");
+  }
+
+ private:
+  template <class T>
+  void expect(const Result<T>& result, const char* call) {
+    findings_.note(result ? 3 : 4);
+    if (!result && !model_.may_fail) findings_.report(call, result.error().message());
+  }
+
+  void append(std::uint64_t size, Ack ack, bool packs) {
+    if (is_in_doubt_) return;
+    const auto offsets =
+        model_.records.append(log_, replica_ != nullptr ? 1 : size, ack, packs ? &runs_ : nullptr);
+    findings_.note(offsets ? offsets->end.value : 0);
+    if (offsets || offsets.error() != Errc::batch_too_large) expect(offsets, "append");
+  }
+
+  void append_any() {
+    const std::uint64_t size = random_.one_in(3) ? random_.between(2, 5) : 1;
+    const Ack ack = random_.one_in(3) ? Ack::disk : Ack::os;
+    append(size, ack, random_.one_in(3));
+  }
+
+  void truncate_prefix() {
+    const std::uint64_t held = log_.end_offset() - log_.start_offset();
+    const Offset start = log_.start_offset() + random_.below(held / 3 + 1);
+    static_cast<void>(model_.records.truncate_prefix(
+        log_, std::min(start, model_.checkpoints.offset().value_or(start))));
+  }
+
+  void change_pin() {
+    const std::string name = "pin" + std::to_string(random_.below(3));
+    if (random_.one_in(3)) return expect(model_.pins.unpin(log_, name), "unpin");
+    const Offset offset = std::max(log_.start_offset(), log_.end_offset() - random_.below(12));
+    const auto pinned = model_.pins.pin(log_, name, offset);
+    if (pinned) model_.records.durable_below(offset);
+    expect(pinned, "pin");
+  }
+
+  std::optional<std::uint64_t> retained_from() const {
+    const auto checkpoint = model_.checkpoints.offset();
+    if (!checkpoint) return model_.pins.lowest();
+    return std::min(checkpoint->value, model_.pins.lowest().value_or(checkpoint->value));
+  }
+
+  // Some checkpoints are beyond the end, and some keep records that they include.
+  void change_checkpoint() {
+    const Offset end = log_.end_offset();
+    if (random_.one_in(8)) return expect(model_.checkpoints.remove(log_), "remove_checkpoint");
+    const Offset lowest = std::min(end, std::max(log_.start_offset(), model_.compacted_below));
+    const Offset offset =
+        random_.one_in(5) ? end + random_.between(1, 50) : lowest + random_.below(end - lowest + 1);
+    if (offset > end && !model_.checkpoints.offset() && random_.one_in(2)) return skip_to(offset);
+    const Offset trim{offset.value - (offset <= end ? random_.below(offset.value + 1) / 8 : 0)};
+    const Offset pinned{model_.pins.lowest().value_or(trim.value)};
+    store_checkpoint(offset, trim, offset > end ? offset : std::min(trim, pinned));
+  }
+
+  // The log must then start at `start` or later.
+  void store_checkpoint(Offset offset, Offset trim, Offset start) {
+    const std::string state = random_.text(random_.below(random_.one_in(8) ? 140'000 : 2000));
+    model_.records.allow_start(trim);
+    const auto stored = model_.checkpoints.store(log_, {offset, state, start}, trim);
+    if (stored) {
+      model_.records.durable_below(offset);
+      model_.records.require_start(start);
+    }
+    expect(stored, "checkpoint");
+  }
+
+  void skip_to(Offset offset) {
+    model_.records.allow_start(offset);
+    if (replica_ != nullptr) model_.replica.allow_commit(offset);
+    const auto skipped =
+        replica_ != nullptr ? replica_->restart({offset.value, offset}) : log_.skip_to(offset);
+    if (skipped) model_.records.require_start(offset);
+    expect(skipped, "skip_to");
+    is_in_doubt_ = replica_ != nullptr && !skipped;
+  }
+
+  void roll() {
+    const auto sealed = log_.roll();
+    if (sealed) model_.records.durable_below(*sealed);
+    expect(sealed, "roll");
+  }
+
+  void compact() {
+    model_.compacted_below = log_.end_offset();
+    const auto report = log_.compact();
+    findings_.note(report ? report->bytes_after : 2);
+    expect(report, "compact");
+  }
+
+  void take_snapshot() {
+    const Offset end = log_.end_offset();
+    const auto to = make_memory_storage();
+    const auto taken = log_.snapshot(*to);
+    expect(taken, "snapshot");
+    if (!taken) return;
+    model_.records.durable_below(end);
+    LogModel model = model_;
+    const auto copy = model.open(to, random_.bits(), nullptr);
+    findings_.report("a snapshot", copy ? model.check(*copy) : copy.error().message());
+  }
+
+  // ---- replicas ----
+
+  void step_replica() {
+    if (is_in_doubt_) return;
+    switch (random_.below(12)) {
+      case 0:
+      case 1:
+        return expect(model_.replica.save(*replica_, random_.text(random_.between(1, 1500))),
+                      "save");
+      case 2:
+      case 3:
+        return truncate_suffix();
+      case 4:
+        return commit_and_trim();
+      case 5:
+        if (random_.one_in(2) && !model_.checkpoints.offset())
+          return skip_to(log_.end_offset() + random_.between(1, 50));
+        return expect(log_.tick(), "tick");
+      default:
+        return append_any();
+    }
+  }
+
+  // ReplicaLog does not say whether a failed call has truncated the log.
+  Result<void> truncate_replica(Offset end) {
+    const auto truncated = replica_->truncate(end.value);
+    is_in_doubt_ = !truncated;
+    return truncated ? truncated : Error(Errc::failed, truncated.error().message());
+  }
+
+  // A replica deletes records only after its replicator has released them, and may do so later.
+  void commit_and_trim() {
+    const Offset durable = log_.durable_offset();
+    const Offset end = std::max(durable - random_.below(4), model_.replica.committed());
+    model_.records.durable_below(durable);
+    model_.replica.commit(*replica_, end);
+    if (random_.one_in(3)) return;
+    replica_->release({end.value, end});
+    if (model_.kind.stores_checkpoints) return store_checkpoint(end, end, Offset{});
+    model_.records.allow_start(end);
+    expect(log_.truncate_prefix(end), "truncate_prefix");
+  }
+
+  Log log_;
+  ReplicaLog* const replica_;  // null: it is no replica
+  LogModel& model_;
+  Random& random_;
+  Findings& findings_;
+  const Compression runs_{run_codec()};
+  bool is_in_doubt_ = false;  // the model cannot follow a replica until it is opened again
+};
+
+}  // namespace varve::test
