@@ -12,7 +12,8 @@ from pathlib import Path
 # For each seeded program: the arguments of a whole run, and of the replay of one seed.
 SEEDED = {"crash": ("--seed 1 --states 100000 --threads 1", "--seed {} --lives 1"),
           "sim": ("--seed 1 --seeds 100", "--seed {} --seeds 1"),
-          "cluster_sim": ("--seed 1 --seeds 200", "--seed {}")}
+          "cluster_sim": ("--seed 1 --seeds 200", "--seed {}"),
+          "sim:readers": ("--seed 1 --seeds 100 --forward --readers", "--seed {} --forward --readers")}
 # A test case that takes longer hangs, which counts as a failure. Without the mutant it must pass in
 # half of this time, which is also the limit of ctest.
 CASE_SECONDS = 600
@@ -23,11 +24,12 @@ FUZZ_REPLAY = ("--replay-seeds",)
 
 def program_of(test: str) -> str:
     """The path of the test's program in the build."""
+    folder = test.split(":")[0]
     if test in SEEDED:
-        return f"tests/{test}/varve_{test}"
-    if test.startswith("fuzz:"):
+        return f"tests/{folder}/varve_{folder}"
+    if folder == "fuzz":
         return f"tests/fuzz/varve_{test.removeprefix('fuzz:')}_fuzz"
-    return f"tests/varve_{test.split(':')[0]}_tests"
+    return f"tests/varve_{folder}_tests"
 
 
 def first_failure(program: Path, test: str) -> tuple[str, ...] | None:

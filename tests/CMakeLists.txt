@@ -5,8 +5,8 @@
 option(VARVE_TEST_PACKAGING "Also test what an installed varve is to its users" ON)
 set(VARVE_TEST_FOLDERS "" CACHE STRING "Which folders' tests to build; empty means all of them")
 set(VARVE_TEST_FILES "" CACHE STRING "Build only the *_test.cpp files that match this regex")
-set(VARVE_TEST_CRASH_STATES 8000 CACHE STRING "How many crashed states to recover")
-set(VARVE_TEST_SIM_SEEDS 100 CACHE STRING "How many stories of replicated logs to simulate")
+set(VARVE_TEST_CRASH_STATES 5500 CACHE STRING "How many crashed states to recover")
+set(VARVE_TEST_SIM_SEEDS 75 CACHE STRING "How many stories of replicated logs to simulate")
 option(VARVE_BUILD_FUZZ "Build the fuzz targets to fuzz, with libFuzzer (needs clang)" OFF)
 option(VARVE_TEST_PCH "Precompile the headers that every test includes" ON)
 

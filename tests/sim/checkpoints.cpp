@@ -31,6 +31,7 @@ void World::store_checkpoint() {
   const Offset keep_from{random_.one_in(4) ? random_.below(offset.value + 1) : offset.value};
   highest_trim_ = std::max(highest_trim_, keep_from);
   const auto stored = node.log->checkpoint(offset, bytes(state_at(offset)), {keep_from});
+  if (!stored) node.promised.has_failed_checkpoint = true;
   if (!stored) return say(node.address() + " stores no checkpoint: " + stored.error().message());
   ++outcome.checkpoints;
   say(node.address() + " stores a checkpoint at offset " + std::to_string(offset.value));

@@ -78,13 +78,14 @@ void World::check(Node& node) {
       replica.tail().term_of(replica.applied()) != replica.term() && !is_sole_voter(replica))
     violate(node.address() + " agrees on what another leader left, with none of its own");
   node.applied = replica.applied();
+  note_progress(node);
   if (node.replica->failure()) {
     if (const Error failure = *node.replica->failure(); node.tampered && failure == Errc::corrupt)
       return rebuild(node, failure);
     say(node.address() + " failed: " + node.replica->failure()->message());
     if (node.replica->failure()->code() == std::errc::state_not_recoverable)
       violate(node.address() + ": " + node.replica->failure()->message());
-    node.crash(0.5);
+    node.crash(crashes_again(node, 2) ? 1 : 0.5);
     at(now + random_.between(10, 200) * millisecond, [&node] { node.boot(); });
     return;
   }
@@ -113,8 +114,11 @@ void World::check(Node& node) {
   check_start(node);
   check_checkpoint(node);
   if (plan_.readers) check_readers(node);
+  check_visible(node);
+}
 
-  // What one replica agreed on, all have.
+// What one replica agreed on, all have.
+void World::check_visible(Node& node) {
   const std::uint64_t watermark = node.log->high_watermark().value;
   if (watermark <= node.seen) return;
   node.seen = std::max(node.seen, node.log->start_offset().value);

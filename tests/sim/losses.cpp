@@ -17,7 +17,8 @@ std::shared_ptr<FaultyStorage> storage_with(const test::Files& files) {
 
 Node::Copy Node::copy() const {
   storage->clear_faults();
-  return {test::copy_files(*storage), id, runs() ? handle->log().end().index : 0, durable_in};
+  return {test::copy_files(*storage), id, runs() ? handle->log().end().index : 0, durable_in,
+          promised};
 }
 
 // A copy taken now is that of an initial member which has not begun. Starting from it is
@@ -49,6 +50,7 @@ void World::restart_tampered(Node& node, const test::Files& files) {
   one_lost_ = node.tampered = true;
   node.storage = storage_with(files);
   node.seen = 0;
+  node.promised = {};
   hold_down(node);
 }
 
@@ -144,6 +146,7 @@ void World::restore_all(const Backup& backup) {
     node->crash(1);
     node->storage = storage_with(backup.copies[node->number].files);
     node->durable_in = backup.copies[node->number].durable_in;
+    node->promised = backup.copies[node->number].promised;
     node->seen = 0;
     hold_down(*node);
   }

@@ -27,6 +27,7 @@ int usage() {
       "                 [--forgive-lies]   only what comes of them counts\n"
       "                 [--forward]   clients also call followers, and set conditions\n"
       "                 [--readers]   workers use named readers at any replica\n"
+      "                 [--single-crashes]   no crash is aimed at a restart, a promise or a job\n"
       "                 [--until-wrong]   ends well at the first violation, and badly without one\n"
       "rules:");
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
@@ -70,6 +71,7 @@ std::string replay(const varve::sim::Plan& plan) {
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
     if (plan.without[rule]) command.append(" --without ").append(rules[rule]);
   if (plan.forwards) command += " --forward";
+  if (!plan.repeats_crashes) command += " --single-crashes";
   if (plan.readers) command += " --readers";
   return command + (plan.forgive_lies ? " --forgive-lies --print" : " --print");
 }
@@ -90,6 +92,10 @@ int main(int count, char** arguments) {
                                                    : nullptr;
     if (asked != nullptr) {
       *asked = true;
+      continue;
+    }
+    if (name == "--single-crashes") {
+      plan.repeats_crashes = false;
       continue;
     }
     if (i + 1 == count) return usage();
@@ -120,6 +126,8 @@ int main(int count, char** arguments) {
   for (; plan.seed < first + seeds; ++plan.seed) {
     const varve::sim::Outcome one = plan.without.any() ? run_apart(plan) : varve::sim::run(plan);
     all.faults += one.faults;
+    all.restarts += one.restarts;
+    all.second_crashes += one.second_crashes;
     all.acknowledged += one.acknowledged;
     all.quorum_checks += one.quorum_checks;
     all.conflicts += one.conflicts;
@@ -157,6 +165,8 @@ int main(int count, char** arguments) {
   print(seeds, "runs, ");
   print(all.events, "events, ");
   print(all.faults, "faults, ");
+  print(all.restarts, "checked restarts, ");
+  print(all.second_crashes, "second crashes, ");
   print(all.elections, "elections, ");
   print(all.changes, "changes of members, ");
   print(all.installations, "followers that fetched, ");

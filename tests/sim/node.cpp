@@ -18,16 +18,27 @@ std::uint64_t Node::make_id() {
 
 void Node::boot() {
   if (runs() || gone) return;
+  for (restart(); runs() && world.crashes_again(*this, 4); restart()) {
+    ++world.outcome.second_crashes;
+    crash(world.draw_kept());
+  }
+}
+
+void Node::restart() {
+  if (world.crashes_again(*this, 5)) crash_while_opening();
   if (const auto opened = open(); !opened) {
     if (!tampered || opened.error() != Errc::corrupt)
       violate(address() + " cannot open its replica: " + opened.error().message());
     return world.rebuild(*this, opened.error());
   }
+  world.check_opened(*this);
   Result<void> started;
   if (founder && replica->is_new()) started = replica->bootstrap(world.founders());
   if (started) started = replica->start();
   if (!started) violate(address() + " cannot start: " + started.error().message());
   world.trace(1, number);
+  world.check_restarted(*this);
+  world.ask_for_second_vote(*this);
 }
 
 Result<void> Node::open() {
@@ -94,11 +105,23 @@ void Node::halt() {
 void Node::crash(double kept) {
   if (!runs()) return;
   world.say(address() + " dies, keeping " + std::to_string(kept));
-  (void)storage->cut_power({.seed = random(), .keep = kept});
-  halt();
+  note_last_seen();
+  end_process(kept);
   // Otherwise only the replica is lost, and its node still sends pulses.
   if (node_links && !world.random().one_in(3)) node_links.reset();
   world.trace(2, number);
+}
+
+// After a kill, the log closes on a disk that is no longer the node's.
+void Node::end_process(double kept) {
+  const PowerCut cut{.seed = random(), .keep = kept};
+  if (kept < 1) {
+    (void)storage->cut_power(cut);
+    promised.lose_power();
+  } else {
+    storage = storage->copy_after_kill(make_memory_storage()).value();
+  }
+  halt();
 }
 
 void Node::replace() {
@@ -107,6 +130,7 @@ void Node::replace() {
   storage = std::make_shared<FaultyStorage>(make_memory_storage());
   founder = false;
   seen = 0;
+  promised = {};
   id = 0;
 }
 
@@ -136,8 +160,9 @@ void Node::run(std::function<void()> work, std::function<void()> done, bool asid
   if (!aside) disk_free_us = end;
   world.at(begin + (end - begin) / 2, [this, which = life, work = std::move(work)] {
     if (which != life) return;
+    world.aim_into_job(*this, 300, 3);
     work();
-    note_durable();
+    take_crashed_disk() ? boot() : note_durable();
   });
   world.at(end, [this, which = life, done = std::move(done)] {
     if (which != life) return;

@@ -18,6 +18,8 @@ struct Plan {
   bool print = false;
   bool forwards = false;  // clients also call followers and set conditions; commits are announced
   bool readers = false;   // workers open named readers at any replica, and commit
+  // Replicas also crash during and right after a restart, after a promise and inside a job.
+  bool repeats_crashes = true;
 };
 
 struct Outcome {
@@ -25,6 +27,8 @@ struct Outcome {
   std::uint64_t hash = 0;   // of all that happened, in order
   std::uint64_t events = 0;
   std::uint64_t faults = 0;
+  std::uint64_t restarts = 0;        // after which the replica was checked by itself
+  std::uint64_t second_crashes = 0;  // before the replica had received a message
   std::uint64_t acknowledged = 0;
   std::uint64_t quorum_checks = 0;  // acknowledgements checked against a write quorum above 1
   std::uint64_t conflicts = 0;      // refused conditional appends

@@ -13,6 +13,7 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   const auto said = raft::decode_message(message);
   if (!said) violate(from.address() + " says what makes no sense");
   check_said(from, **node, *said);
+  note_promises(from, to, *said);
   if (said->holds<raft::ImagePart>()) image_part_at_ = now;
   if (const auto* part = said->get_if<raft::ImagePart>(); part != nullptr && part->last) {
     ++outcome.images;

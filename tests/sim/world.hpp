@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "promises.hpp"
 #include "raft/consensus/replica.hpp"
 #include "raft/node/idle.hpp"
 #include "sim.hpp"
@@ -93,6 +94,7 @@ class Node final : public raft::ReplicaHost {
     std::uint64_t id = 0;
     std::uint64_t last_index = 0;
     std::map<Epoch, Offset> durable_in{};
+    Promises promised{};
   };
 
   // The user of a named reader.
@@ -108,7 +110,13 @@ class Node final : public raft::ReplicaHost {
 
   std::uint64_t make_id();
   void boot();
-  void crash(double kept);
+  void restart();
+  void crash(double kept);  // 1: a kill, after which unsynced changes can still be lost
+  void end_process(double kept);
+  void crash_within(std::uint64_t calls);
+  bool take_crashed_disk();  // false: there was no crash
+  void crash_while_opening();
+  void note_last_seen();
   void replace();  // its disk is lost, and so is who it was
   void halt();
   Result<void> open();
@@ -130,10 +138,13 @@ class Node final : public raft::ReplicaHost {
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void remind_soon() override;
   void keep(std::function<void()> work, std::function<void()> done) override;
+  void before_overwrite(const ReplicaLog& log, std::uint64_t index) override;
+  Result<void> before_reset(Offset committed, Offset end) override;
 
   World& world;
   const std::size_t number;
   std::shared_ptr<FaultyStorage> storage;
+  std::shared_ptr<FaultyStorage> crashed_disk;  // see crash_within()
   std::shared_ptr<raft::Idle> handle;
   std::optional<Log> log;
   std::unique_ptr<raft::NodeLinks> node_links;  // until the process ends
@@ -149,6 +160,7 @@ class Node final : public raft::ReplicaHost {
   std::map<Epoch, Offset> durable_in;  // the greatest durable offset while the log had that epoch
   std::uint64_t seen = 0;              // offsets that were compared with the others'
   std::uint64_t applied = 0;
+  Promises promised{};
   Offset checked_start{};
   std::optional<Offset> checked_checkpoint{};
   std::map<std::string, Worker> workers;  // by name
@@ -185,6 +197,15 @@ class World {
   void check(Node& node);
   void rebuild(Node& node, const Error& reported);
   void check_said(const Node& from, const Node& to, const raft::Message& said);
+
+  // restarts.cpp
+  void check_opened(const Node& node) const;
+  void check_restarted(Node& node);
+  void ask_for_second_vote(Node& node);
+  bool crashes_again(const Node& node, std::uint64_t one_in);
+  double draw_kept();
+  void aim_crash(Node& node, std::uint64_t one_in, std::uint64_t within_us);
+  void aim_into_job(Node& node, std::uint64_t one_in, std::uint64_t calls);
 
   const Weather& weather() const { return weather_; }
   const Plan& plan() const { return plan_; }
@@ -244,6 +265,11 @@ class World {
     std::uint64_t acknowledged_end = 0;
     Positions positions{};
   };
+
+  // restarts.cpp
+  void note_promises(Node& from, const Member& to, const raft::Message& said);
+  static void note_progress(Node& node);
+  bool checks_promises(const Node& node) const;
 
   // losses.cpp
   void plan_losses();
@@ -329,6 +355,7 @@ class World {
   void interrupt(Node& leader, Node& promoted, int patience);
   void heal();
   void check_start(Node& node);
+  void check_visible(Node& node);
   void check_elected(const Node& leader) const;
   bool awaits_repair(const Node& node, const Reader& reader) const;
   void check_end();
