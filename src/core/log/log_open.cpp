@@ -386,7 +386,8 @@ bool Log::Impl::wake_unmapper() {
     unmapper.thread = *std::move(thread);
     unmapper.place = unmapper.thread->add([this]() -> Deadline {
       Deadline next;
-      if (!guarded([&] { next = follower ? follower->close_removed() : core->segments.close_idle(); }))
+      if (!guarded(
+              [&] { next = follower ? follower->close_removed() : core->segments.close_idle(); }))
         next = std::chrono::steady_clock::now() + retry_after;
       return next;
     });
