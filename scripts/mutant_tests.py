@@ -13,7 +13,8 @@ from pathlib import Path
 SEEDED = {"crash": ("--seed 1 --states 100000 --threads 1", "--seed {} --lives 1"),
           "sim": ("--seed 1 --seeds 100", "--seed {} --seeds 1"),
           "cluster_sim": ("--seed 1 --seeds 200", "--seed {}"),
-          "sim:readers": ("--seed 1 --seeds 100 --forward --readers", "--seed {} --forward --readers")}
+          "sim:readers": ("--seed 1 --seeds 100 --forward --readers",
+                          "--seed {} --forward --readers")}
 # A test case that takes longer hangs, which counts as a failure. Without the mutant it must pass in
 # half of this time, which is also the limit of ctest.
 CASE_SECONDS = 600
