@@ -41,7 +41,7 @@ class VARVE_EXPORT Reader {
   //
   // Errors: Errc::corrupt names the file, the position and the offsets that are lost. The Reader
   // then stands after the damage, so that the next call reads on with what is left. At the end of a
-  // read-only log whose journal is missing or damaged, that error repeats.
+  // read-only log whose journal is missing or damaged, later calls return Errc::failed.
   // Errc::offset_out_of_range: the log no longer (or never) holds next_offset(), or
   // Log::truncate_suffix removed records below it; then the error repeats until seek().
   // Errc::unsupported_format: what comes next is compressed by a codec that is not among

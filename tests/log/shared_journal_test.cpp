@@ -139,7 +139,12 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   REQUIRE(!has_lease(*killed.at("a")));
 
   machine.disks = killed;
-  machine.logs.emplace("a", machine.open("a").value());
+  if (GENERATE(false, true)) {
+    machine.start();
+    REQUIRE(machine.journal->release(*killed.at("a")));
+  } else {
+    machine.logs.emplace("a", machine.open("a").value());
+  }
   REQUIRE(machine.journal->write_back());
   machine.cut_power();
   machine.disks = killed;
@@ -419,10 +424,14 @@ TEST_CASE("journal: without it, the end of a read-only log is an error until rec
   CHECK(log.wait({2}, std::chrono::minutes(1)));
 
   Reader reader = log.reader(end);
-  for (int i = 0; i < 2; ++i) CHECK(fails_with(reader.next(), Errc::corrupt, {"it is missing"}));
+  CHECK(fails_with(reader.next(), Errc::corrupt, {"it is missing"}));
+  CHECK(fails_with(reader.next(), Errc::failed, {"it is missing"}));
+  CHECK(log.read({2}));
+  CHECK(fails_with(log.read(end), Errc::corrupt));
   Reader bounded = log.reader(end, {.until = end});
   CHECK(fails_with(bounded.next(), Errc::corrupt));
-  CHECK(fails_with(reader.wait({}), Errc::corrupt));
+  Reader waiting = log.reader(end);
+  CHECK(fails_with(waiting.wait({}), Errc::corrupt));
   CHECK(fails_with(log.wait(end, std::chrono::milliseconds(1)), Errc::corrupt));
   std::promise<Result<void>> watched;
   const auto watch = log.watch(end, [&](const Result<void>& how) { watched.set_value(how); });

@@ -279,6 +279,17 @@ TEST_CASE("readers: only a confirmed leader reports that a name is gone", "[raft
   }
 }
 
+TEST_CASE("readers: the removal of a known name needs no read barrier", "[raft][readers]") {
+  Leading leader;
+  leader.open_elsewhere();
+  const Outcome<Offset> removed;
+  leader.script.replica->remove_reader("w", removed.done());
+  leader.reply(2);
+  leader.commit();
+  CHECK(removed.get());
+  CHECK(leader.script.log->readers().value().empty());
+}
+
 TEST_CASE("readers: a closing replica ends its requests", "[raft][readers]") {
   Leading leader;
   const auto opened = leader.open();

@@ -32,7 +32,8 @@ void varve_reader_close(varve_reader* reader);
  *
  * Errors: CORRUPT (the next call continues after the damage), OFFSET_OUT_OF_RANGE (seek to continue),
  * UNSUPPORTED_FORMAT, an errno. Unless `timeout_ms` is 0, also CLOSED or FAILED once every record has
- * been read and no more can come. */
+ * been read and no more can come. At the end of a read-only log that lacks its journal, CORRUPT once
+ * and then FAILED. */
 int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
 
 /* Moves the reader, so that it reads `offset` next. */

@@ -187,6 +187,7 @@ Result<void> Journal::release(StorageBackend& log) {
   const auto manifest = load_manifest(log);
   std::optional<std::uint64_t> lease;
   if (manifest.has_value() && *manifest) lease = (*manifest)->journal.lease;
+  if (lease) VARVE_TRY(sync_before_release(impl_->store, log, *lease));
   release_leases_of(impl_->store, log, lease, MovedLease::keep);
   impl_->store.erase_next();
   VARVE_TRY(impl_->store.sync());  // also the release that closing the log has written

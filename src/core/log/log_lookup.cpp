@@ -126,6 +126,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   const auto absent = [&](const std::string& why) {
     return detail::range_error("offset " + std::to_string(offset.value) + why, held);
   };
+  if (offset >= held.end && impl_->follower) VARVE_TRY(impl_->follower->refresh_end());
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +
                   std::to_string(held.end.value) + ")");
@@ -133,7 +134,9 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   std::optional<OwnedRecord> record;
   // The second advance() reports a disk failure during the copy.
   while (cursor.advance()) record = to_owned(cursor.record());
-  VARVE_TRY(cursor.status());
+  // Damage after the record can only be that of the log's end.
+  if (auto status = cursor.status(); !status && (!record || status.error() != Errc::corrupt))
+    return status.error();
   if (!record) return absent(" has no record: compaction, salvage or truncation removed it");
   return *std::move(record);
 }

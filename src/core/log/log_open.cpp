@@ -115,19 +115,11 @@ void await_creation(Options& options, const Locate& locate) {
   }
 }
 
-bool has_unused_lease(const JournalStore& journal, const StorageBackend& log) {
-  const std::string path = path_between(journal.storage(), log);
-  const auto is_its = [&](std::uint64_t, const Lease& lease) { return lease.path == path; };
-  return !journal.leases().unused(is_its).empty();
-}
-
 // `journal` may be null. It drops the leases that the recovered log no longer has.
 Result<Recovered> replay_and_recover(StorageBackend& storage, StorageLock& lock,
                                      const Options& options, JournalStore* journal) {
   VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(storage, journal));
-  // A killed writer may not have synced the name of the manifest that gave up that lease.
-  if (journal != nullptr && lease == 0 && has_unused_lease(*journal, storage))
-    VARVE_TRY(storage.sync_names());
+  if (journal != nullptr) VARVE_TRY(sync_before_release(*journal, storage, lease));
   const bool may_resume = journal != nullptr && journal->may_resume(lease, storage);
   VARVE_TRY_ASSIGN(Recovered recovered,
                    recover_for_writing(storage, options, may_resume ? lease : 0));

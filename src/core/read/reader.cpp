@@ -84,6 +84,14 @@ bool Reader::Impl::update_list() {
   return true;
 }
 
+// Callers skip damage and read on. There is nothing after an end that lacks its journal, so that is
+// damage only once.
+Error Reader::Impl::error_at_end(const Error& error) {
+  if (error != Errc::corrupt || !core_->refresher->refresh() || !std::exchange(end_reported_, true))
+    return error;
+  return {Errc::failed, error.context()};
+}
+
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
   Result<void> refreshed;
@@ -98,7 +106,8 @@ Result<bool> Reader::Impl::see() {
                     sees_uncommitted ? committed : ~std::uint64_t{0});
   if (!cursor_.at_limit()) return true;
   // Only now, and not below the end: what is known is readable all the same.
-  if (!refreshed && !(options_.until && options_.until->value < end)) return refreshed.error();
+  if (!refreshed && !(options_.until && options_.until->value < end))
+    return error_at_end(refreshed.error());
   if (next() > core_->marks.end.load(std::memory_order_acquire) && !at_until())
     return out_of_range();
   return false;

@@ -65,6 +65,7 @@ struct Reader::Impl {
   std::optional<detail::Truncations::Reading> reading_{};  // of a read-only log, for Log::pin
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below next(); an error until seek()
+  bool end_reported_ = false;                    // see error_at_end()
   std::vector<std::shared_ptr<const detail::SegmentFile>> kept_files_{};  // by keep_batch()
 
  private:
@@ -74,6 +75,7 @@ struct Reader::Impl {
   auto read_once(Advance advance) -> decltype(advance());
   bool update_list();
   Result<bool> see();
+  Error error_at_end(const Error& error);
   Result<void> enter_segment();
   Result<void> open_segment();
   bool is_before_start() const noexcept;

@@ -161,8 +161,11 @@ Result<void> PosixFile::force_full_commit() const {
   const Directory& directory = *directory_;
   if (!directory.has_fast_commit) {
     // Older kernels may reveal it late, so this asks again, less and less often.
-    if (!std::has_single_bit(++directory.file_syncs) || !platform::has_fast_commit(fd_.get()))
+    // A sync is counted last, so that those beside it do not skip the question.
+    if (!std::has_single_bit(directory.file_syncs + 1) || !platform::has_fast_commit(fd_.get())) {
+      ++directory.file_syncs;
       return {};
+    }
     directory.has_fast_commit = true;
   }
   if (retry([&] { return platform::sync_directory(directory.fd.get()); }) != 0)

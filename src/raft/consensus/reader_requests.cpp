@@ -161,11 +161,12 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   // Opening a name again at the same replica takes no entry, and so no disk space.
   if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
     return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
-  if (is_current && change.kind == ReaderVerb::remove && !request.is_confirmed) {
+  // Only then, because a full replica passes no barrier, and a removal is its way out.
+  if (is_current && row == nullptr && change.kind == ReaderVerb::remove) {
+    if (request.is_confirmed) return Offset{};
     confirm_leader(request);
     return request.is_confirmed ? check_poll(request) : std::nullopt;
   }
-  if (is_current && row == nullptr && change.kind == ReaderVerb::remove) return Offset{};
   if (row != nullptr && row->owner != poll.owner) {  // the replies may be older than this user
     start_poll(request);
     return std::nullopt;

@@ -243,7 +243,8 @@ class JournalWriter {
       for (const std::uint64_t id : leases_.ids()) VARVE_TRY(copy_lease(id, first.value, add));
       return {};
     };
-    if (!directory_->commit_log(first, fill)) return;
+    if (const auto converted = directory_->commit_log(first, fill); !converted)
+      return event_log().write_error(events::background_failed, converted.error());
     take_places(copied);
     ring_.reset();
     (void)directory_->remove_ring_files();

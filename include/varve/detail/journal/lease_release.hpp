@@ -43,6 +43,17 @@ inline FrameEvidence compare_frames(const JournalStore& store, std::uint64_t lea
   return read ? found : FrameEvidence();
 }
 
+// A killed writer may not have synced the name of the manifest that gave up a lease. `listed` is the
+// one that the manifest has, or 0.
+inline Result<void> sync_before_release(const JournalStore& store, StorageBackend& log,
+                                        std::uint64_t listed) {
+  const std::string path = path_between(store.storage(), log);
+  const auto is_given_up = [&](std::uint64_t id, const Lease& lease) {
+    return id != listed && lease.path == path;
+  };
+  return store.leases().unused(is_given_up).empty() ? Result<void>() : log.sync_names();
+}
+
 // What becomes of the listed lease if its path is another one and vacated. The log was moved or is a
 // copy of a moved one, so the lease may go only if its records live on in that log.
 enum class MovedLease : std::uint8_t { keep, release };
