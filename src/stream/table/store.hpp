@@ -27,7 +27,7 @@ class VARVE_EXPORT Store {
   virtual Changes scan(std::string_view prefix) const = 0;
 
   // Applies `changes` atomically. Callbacks run in order, so an empty write is a barrier. `done`
-  // may be empty.
+  // may be empty. A restart may find a failed write, unless a later one with changes has succeeded.
   //
   // enqueue() may be called under a lock, to fix the order; call kick() after releasing it.
   virtual void enqueue(Changes changes, Done<Status> done) = 0;
