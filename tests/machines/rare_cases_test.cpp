@@ -85,6 +85,24 @@ TEST_CASE("machines: a failed commit of offsets cannot outlast its transaction",
   CHECK_FALSE(group.table.has_doubtful_writes());
 }
 
+TEST_CASE("machines: a deleted group leaves no member whose removal has failed", "[machines]") {
+  OneGroup group;
+  const auto ignore = [](const auto&) {};
+  group.coordinator->handle(stream::ConsumerHeartbeat{{"g", 0, "c"},
+                                                      stream::Millis(1000),
+                                                      std::vector<std::string>{"t"},
+                                                      stream::ConsumerTopics()},
+                            ignore);
+  group.end_writes(Outcome::stored);
+  group.coordinator->handle(stream::ConsumerHeartbeat{{"g", -1, "c"}}, ignore);
+  group.end_writes(Outcome::refused);
+  REQUIRE(group.table.scan("m").size() == 1);
+  group.coordinator->handle(stream::DeleteGroup{"g"}, ignore);
+  group.end_writes(Outcome::stored);
+  CHECK(group.table.scan("").empty());
+  CHECK_FALSE(group.coordinator->contains("g"));
+}
+
 TEST_CASE("machines: a rewind repeats all of a commit whose write fails", "[machines]") {
   OneGroup group;
   const auto ignore = [](const auto&) {};

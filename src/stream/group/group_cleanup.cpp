@@ -54,8 +54,7 @@ std::size_t GroupCoordinator::evict() {
   for (auto next = entries_.begin(); next != entries_.end();) {
     const auto entry = next++;
     const std::int32_t generation = entry->second.group.generation();
-    if (entry->second.failed_members.empty() && erase(entry, after))
-      evicted_generation_ = std::max(evicted_generation_, generation);
+    if (erase(entry, after)) evicted_generation_ = std::max(evicted_generation_, generation);
   }
   return before - entries_.size();
 }

@@ -381,11 +381,12 @@ bool GroupCoordinator::contains(std::string_view group) const {
   return entries_.contains(group);
 }
 
-// Erases an entry that holds nothing any more.
+// Erases an entry that holds nothing any more. Members that are still in the table would return, at
+// a restart, into the next group of this name.
 bool GroupCoordinator::erase(Iterator entry, Deferred& after) {
   const Entry& state = entry->second;
   if (!state.group.is_unused() || !state.offsets.empty() || state.offsets.is_writing() ||
-      state.membership_writes != 0)
+      state.membership_writes != 0 || !state.failed_members.empty())
     return false;
   if (state.timer) context_.executor.cancel(*state.timer);
   if (std::string key = membership_key(entry->first); table_.get(key)) {
@@ -414,6 +415,8 @@ void GroupCoordinator::handle(const DeleteGroup& request, Done<Errc> done) {
     if (entry == entries_.end()) return after.reply(done, Errc::group_id_not_found);
     if (entry->second.group.state() != GroupState::empty || entry->second.offsets.has_pending())
       return after.reply(done, Errc::non_empty_group);
+    entry->second.group.mark_unstored(entry->second.failed_members);
+    changed(entry, after);
     auto changes =
         entry->second.offsets.erase(group, [](const auto&, const auto&) { return true; });
     changes.push_back({membership_key(group)});
