@@ -20,6 +20,7 @@
 #include "support/shortage.hpp"
 #include "support/sweep.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"
@@ -133,6 +134,21 @@ TEST_CASE("out of memory: whichever allocation fails, nothing acknowledged is lo
     if (!struck) break;
   }
   CHECK(runs > swept(30));
+}
+
+TEST_CASE("out of memory: a roll that runs out of it does not fail the log", "[recovery][memory]") {
+  const std::string value(small_segment / 2, '.');
+  for (std::uint64_t after = 0;; ++after) {
+    CAPTURE(after);
+    Log log = open_log(make_memory_storage());
+    REQUIRE(append_text(log, value));
+    Shortage shortage(after, 1);
+    (void)detail::guarded([&] { (void)append_text(log, value); });
+    const bool struck = shortage.struck();
+    shortage.end();
+    REQUIRE(append_text(log, value));
+    if (!struck) break;
+  }
 }
 
 // What is wrong with the segments that an open log lists; empty if nothing is.
