@@ -12,6 +12,7 @@
 #include "fuzz/log_image.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/segment_table.hpp"
 #include "varve/memory_storage.hpp"
 
 namespace varve {
