@@ -103,6 +103,7 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
   Result<void> sync_names() override;
   Result<std::unique_ptr<StorageLock>> lock() override;
   Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override;
+  bool has_running_writer() const override;
 
   struct State;  // shared with the files it opened
 

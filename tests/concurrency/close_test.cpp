@@ -163,8 +163,9 @@ TEST_CASE("close: waits for a tick that gets room ready, for then the files may 
   std::atomic<bool> begun{false};
   std::future<bool> closed;
   bool waits = false;
-  storage->on_call([&](StorageOp op, std::string_view) {
-    if (op != StorageOp::allocate || begun.exchange(true)) return;
+  storage->on_call([&](StorageOp op, std::string_view name) {
+    // Closing would wait for the manifest's spare in any case.
+    if (op != StorageOp::allocate || !name.ends_with(".log") || begun.exchange(true)) return;
     closed = std::async(std::launch::async, [&] { return log.close().has_value(); });
     waits = closed.wait_for(std::chrono::milliseconds(300)) == std::future_status::timeout;
   });

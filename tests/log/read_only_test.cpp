@@ -431,7 +431,9 @@ TEST_CASE("read only: what was compacted does not stay open either", "[log][read
   grow_to(6);
   REQUIRE(writer.compact().value().records_removed > 0);
   grow_to(12);
-  const Log log = open_log(directory.path(), read_only_with_threads());
+  Options reading = read_only_with_threads();
+  reading.environment = std::make_shared<SettableEnvironment>();  // nothing becomes idle
+  const Log log = open_log(directory.path(), reading);
   CHECK(offsets_of(log).size() > 10);
   REQUIRE(writer.truncate_prefix(writer.end_offset()));
   CHECK(comes_true([&] { return removed_but_mapped(directory.path()) == 0; }));

@@ -319,6 +319,15 @@ TEST_CASE("journal: readers do not need it while the writer runs", "[journal]") 
   CHECK(Log::open(machine.path("a")).error() == Errc::locked);
 }
 
+TEST_CASE("journal: readers in memory do not need it while the writer runs", "[journal]") {
+  Machine machine;
+  for (const char* name : {"a", "journal"})
+    machine.disks[name] = std::make_shared<FaultyStorage>(make_memory_storage());
+  REQUIRE(append_text(machine.join("a"), "one", {}));
+  REQUIRE(has_lease(*machine.disk("a")));
+  CHECK(journaled(open_log(machine.disk("a"), read_only())) == Values{"one"});
+}
+
 TEST_CASE("journal: readers need it until a writer has replayed it", "[journal]") {
   Machine machine;
   machine.crash_with_records();

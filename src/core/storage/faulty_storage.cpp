@@ -230,6 +230,11 @@ class FaultyLock final : public StorageLock {
     if (life_ == state_->lives) state_->inner_locks.erase(reader_);
   }
 
+  void mark_recovered() noexcept override {
+    const std::lock_guard lock(state_->mutex);
+    if (life_ == state_->lives) state_->inner_locks.find(reader_)->second->mark_recovered();
+  }
+
   static Result<std::unique_ptr<StorageLock>> take(const std::shared_ptr<State>& state,
                                                    const std::optional<std::string>& reader) {
     const Call call = state->begin(StorageOp::lock, {});
@@ -437,6 +442,8 @@ Result<void> FaultyStorage::sync_names() {
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock() {
   return FaultyLock::take(state_, std::nullopt);
 }
+
+bool FaultyStorage::has_running_writer() const { return state_->inner->has_running_writer(); }
 
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock_reader(std::string_view name) {
   return FaultyLock::take(state_, std::string(name));

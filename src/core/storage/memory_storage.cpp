@@ -270,21 +270,26 @@ class MemoryFile final : public StorageFile {
   bool writable_;
 };
 
+enum class LockState : std::uint8_t { free, taken, recovered };
+
 class MemoryLock final : public StorageLock {
  public:
   ~MemoryLock() override {
-    if (taken_) taken_->store(false);
+    if (state_) state_->store(LockState::free);
   }
 
   // False if somebody else has it.
-  bool take(std::shared_ptr<std::atomic<bool>> taken) noexcept {
-    if (taken->exchange(true)) return false;
-    taken_ = std::move(taken);
+  bool take(std::shared_ptr<std::atomic<LockState>> state) noexcept {
+    LockState expected = LockState::free;
+    if (!state->compare_exchange_strong(expected, LockState::taken)) return false;
+    state_ = std::move(state);
     return true;
   }
 
+  void mark_recovered() noexcept override { state_->store(LockState::recovered); }
+
  private:
-  std::shared_ptr<std::atomic<bool>> taken_{};
+  std::shared_ptr<std::atomic<LockState>> state_{};
 };
 
 class MemoryStorage final : public StorageBackend {
@@ -369,6 +374,8 @@ class MemoryStorage final : public StorageBackend {
     return lock;
   }
 
+  bool has_running_writer() const override { return *locked_ == LockState::recovered; }
+
  private:
   static constexpr std::string_view folder = "memory";
 
@@ -384,7 +391,7 @@ class MemoryStorage final : public StorageBackend {
 
   mutable std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Node>, std::less<>> names_;
-  std::shared_ptr<std::atomic<bool>> locked_ = std::make_shared<std::atomic<bool>>(false);
+  std::shared_ptr<std::atomic<LockState>> locked_ = std::make_shared<std::atomic<LockState>>();
 };
 
 }  // namespace

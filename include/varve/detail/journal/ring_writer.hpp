@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/assert.hpp"
 #include "varve/detail/journal/ring_scan.hpp"
 #include "varve/detail/journal/round_buffer.hpp"
 
