@@ -130,6 +130,8 @@ class Queues(QueueTest):
             list(pool.map(self.varve, ["queue create NAME --backoff 1s --if-not-exists"] * 3))
         self.varve("queue alter NAME --topic NAME-more")
         self.varve("topic delete NAME")
+        wait_until(lambda: self.open("GET", "/v1/topics/" + self.name).status == 404,
+                   "the deletion at this node")
         self.produce(self.name, ["a"])
         self.produce(self.name + "-more", ["b"])
         wait_until(lambda: self.jobs() == [2, 0, 0, 0], "the new topics")
