@@ -1,9 +1,6 @@
 // How a journal's ring uses its disk: direct I/O, and sectors that cannot be read.
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <cerrno>
+#include <fstream>
 #include <functional>
 #include <memory>
 #include <string>
@@ -95,25 +92,35 @@ TEST_CASE("journal io: direct I/O can be turned off, and its use is reported", "
   CHECK(states->heard == (is_on ? Values{"on", "unavailable"} : Values{"off"}));
 }
 
+// Asks the kernel. In a child, a sanitizer may map something else at that address.
+bool is_excluded_from_fork(const void* address) {
+  const auto wanted = reinterpret_cast<std::uintptr_t>(address);
+  std::ifstream maps("/proc/self/smaps");
+  bool is_inside = false;
+  for (std::string line; std::getline(maps, line);) {
+    if (is_inside && line.starts_with("VmFlags:")) return line.find(" dc") != std::string::npos;
+    const std::size_t dash = line.find('-');
+    if (dash < line.find(' '))
+      is_inside = std::stoull(line, nullptr, 16) <= wanted &&
+                  wanted < std::stoull(line.substr(dash + 1), nullptr, 16);
+  }
+  return false;
+}
+
 TEST_CASE("journal io: a child does not inherit the memory of a direct write", "[journal][linux]") {
-  std::vector<int> statuses;  // closing the journal writes too
+  std::vector<bool> excluded;  // closing the journal writes too
   Machine machine;
   machine.settings.write_back_bytes = 1u << 20;
   machine.settings.flush_bytes_max = 64u << 10;
   const auto disk = model_disk(machine);
   disk->on_direct_write = [&](Bytes data) {
-    const auto page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
-    auto* const begin = const_cast<std::byte*>(data.data());
-    std::byte* const page = begin - reinterpret_cast<std::uintptr_t>(begin) % page_bytes;
-    const pid_t child = ::fork();
-    if (child == 0) ::_exit(::msync(page, 1, MS_ASYNC) != 0 && errno == ENOMEM ? 0 : 1);
-    ::waitpid(child, &statuses.emplace_back(-1), 0);
+    excluded.push_back(is_excluded_from_fork(data.data()));
   };
   machine.journal = varve::Journal::open(disk, machine.settings).value();
   Log& log = machine.join("a");
   for (int i = 0; i < 20; ++i) REQUIRE(append_text(log, "x", {}));  // the buffer grows meanwhile
-  REQUIRE_FALSE(statuses.empty());
-  CHECK(statuses == std::vector<int>(statuses.size(), 0));
+  REQUIRE_FALSE(excluded.empty());
+  CHECK(excluded == std::vector<bool>(excluded.size(), true));
 }
 
 TEST_CASE("journal io: a bad sector is damage only where a round is or may be", "[journal]") {

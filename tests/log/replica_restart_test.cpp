@@ -226,8 +226,13 @@ TEST_CASE("replica: a copy of an idle one is synced when it is opened", "[log][r
   RestartedReplica replica;
   REQUIRE(replica.work());
   const auto copy = std::make_shared<FaultyStorage>(memory_with(copy_files(*replica.disk)));
+  bool synced_state = false;
+  copy->on_call([&](StorageOp op, std::string_view name) {
+    synced_state = synced_state || (op == StorageOp::sync && name == "REPLICA");
+  });
   const LoneReplica moved;
   const Log log = open_log(std::make_shared<Elsewhere>(copy), moved.options());
+  CHECK(synced_state);
   CHECK(copy->calls(StorageOp::sync) >= 3);  // the segment, MANIFEST and REPLICA
   CHECK(copy->calls(StorageOp::sync_names) >= 1);
 }
