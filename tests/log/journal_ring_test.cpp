@@ -64,7 +64,8 @@ TEST_CASE("journal ring: damage is told from a torn end, also in a reused file",
     return;
   }
   machine.start();
-  CHECK(verify(*machine.disk("journal")).value().torn.empty());
+  fs::copy(machine.path("journal"), machine.path("copy"));  // beside a writer, nothing is torn
+  CHECK(verify(machine.path("copy")).value().torn.empty());
   append_numbered(machine.join("b"), "later", 2);
   machine.cut_power();
   CHECK(read_values(machine.open("a").value(), {3 + written_back}) ==
