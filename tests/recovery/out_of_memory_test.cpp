@@ -21,6 +21,7 @@
 #include "support/sweep.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/state/segment_cache.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"
@@ -285,6 +286,20 @@ TEST_CASE("out of memory: a log is destroyed without any, and nobody waits for i
   const auto begin = std::chrono::steady_clock::now();
   waiting.join();
   CHECK(std::chrono::steady_clock::now() - begin < std::chrono::seconds(20));
+}
+
+TEST_CASE("out of memory: a log is destroyed without any, and leaves its readers no timer",
+          "[recovery][out_of_memory]") {
+  const std::size_t mapped = detail::open_in_process.load();
+  std::optional<Log> log = open_log(make_memory_storage());
+  fill_segments(*log, 2);
+  Reader reader = log->reader(Offset{0});
+  REQUIRE(reader.advance());
+  REQUIRE(detail::open_in_process.load() == mapped + 1);
+  Shortage shortage(0, ~std::uint64_t{0});
+  log.reset();
+  shortage.end();
+  CHECK(detail::open_in_process.load() == mapped);  // ending the timer empties the cache
 }
 
 TEST_CASE("out of memory: salvage takes little, however large a segment is",
