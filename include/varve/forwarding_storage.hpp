@@ -20,7 +20,8 @@ namespace varve::inline v0 {
 //
 // Bytes also pass through read_medium(), read_cached(), write_zeros() and map(). A wrapper that
 // changes or must see all of them overrides those too. write_uncached() is not passed on: it calls
-// this object's write_at(), unless the wrapper overrides it.
+// this object's write_at(), unless the wrapper overrides it. Nor are resize_if_exclusive() and
+// erase(), so a log reuses no segments until the wrapper overrides the first.
 class ForwardingFile : public StorageFile {
  public:
   // `inner` is not null.

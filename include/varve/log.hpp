@@ -219,8 +219,9 @@ class VARVE_EXPORT Log {
 
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
   // The active segment is sealed for this once it holds about 1 MiB of removed records, or when the
-  // disk is full. Pins do not hold it back. Removes no records if `new_start` is
-  // not above start_offset(). Errors: Errc::offset_out_of_range if it is above end_offset(),
+  // disk is full. Their space may be freed later; see Options::reuse_segments. Pins do not hold it
+  // back. Removes no records if `new_start` is not above start_offset().
+  // Errors: Errc::offset_out_of_range if it is above end_offset(),
   // Errc::invalid_argument if it is above the checkpoint.
   //
   // In a replicated log this affects only this replica's copy. Records that replication still needs
@@ -272,8 +273,9 @@ class VARVE_EXPORT Log {
   // above `new_end` move to it. A Reader or Subscription that is already past `new_end` fails with
   // Errc::offset_out_of_range; a read-only Log notices within about 20 ms.
   //
-  // Copies the kept part of one segment, so existing snapshots and RecordViews stay intact. Appends
-  // wait meanwhile. Waits for a running snapshot or compaction pass.
+  // Overwrites nothing, so existing snapshots and RecordViews stay intact, and copies at most 1 MiB
+  // and one batch; see Options::reuse_segments. Appends wait meanwhile. Waits for a running snapshot
+  // or compaction pass.
   //
   // Errors that leave the log unchanged: Errc::offset_out_of_range outside [start_offset(),
   // end_offset()], Errc::invalid_argument (the log is replicated, or is compacted or has a

@@ -301,6 +301,13 @@ struct Options {
   // Deletion follows a commit at once, or within a second if another process made it. Implies
   // `reader_pins`.
   bool delete_consumed = false;
+
+  // Whether the space of deleted records is reused for new segments or freed in small steps, so that
+  // deleting does not stall syncs. The records then stay on the disk for up to a minute, and those
+  // of truncate_suffix() for as long as their file is in use. False: files are deleted at once, and
+  // truncate_suffix() copies a segment. Nullopt: true for files of at least 1 MiB, while 256 MiB of
+  // the disk are free.
+  std::optional<bool> reuse_segments{};
 };
 
 struct AppendOptions {

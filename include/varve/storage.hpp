@@ -140,6 +140,16 @@ class VARVE_EXPORT StorageFile {
   // Returns whether write_uncached() bypasses a cache, as far as that is known without a write. It
   // only informs Journal::uses_direct_io, and must be cheap after its first call.
   virtual bool has_direct_io() const { return false; }
+
+  // Shortens the file to `size`, if it is longer, provided that this object is the only way to it:
+  // it has one name, and no other descriptor or mapping in any process. Otherwise changes nothing and
+  // returns false. In doubt returns an error, as the default does. The log then never overwrites or
+  // shrinks a file that has held a sealed segment; see Options::reuse_segments.
+  virtual Result<bool> resize_if_exclusive(std::uint64_t size);
+
+  // Like write_zeros(), with the same threading rules, but may free the room of the bytes instead,
+  // as release() does. The default calls write_zeros().
+  virtual Result<void> erase(Position begin, Position end) { return write_zeros(begin, end); }
 };
 
 enum class OpenMode : std::uint8_t {

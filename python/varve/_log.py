@@ -51,6 +51,7 @@ class Log:
         index_interval_bytes: int | None = None,
         page_cache_bytes: int | None = None,
         reserve_bytes: int | None = None,
+        reuse_segments: bool | None = None,
         backlog_bytes_max: int | None = None,
         async_bytes_max: int | None = None,
         **untyped: NoReturn,

@@ -147,6 +147,7 @@ constexpr Setting<Options> log_settings[] = {
     {"reader_pins", [](Value v, Options& o) { return v.to(o.reader_pins); }},
     {"recovery", [](Value v, Options& o) { return v.to(o.recovery); }},
     {"reserve_bytes", [](Value v, Options& o) { return v.to(o.reserve_bytes); }},
+    {"reuse_segments", [](Value v, Options& o) { return v.to(o.reuse_segments.emplace()); }},
     {"retention.age_ms", [](Value v, Options& o) { return v.to(o.retention.age); }},
     {"retention.bytes", [](Value v, Options& o) { return v.to(o.retention.bytes); }},
     {"segment_age_ms", [](Value v, Options& o) { return v.to(o.segment_age); }},

@@ -30,6 +30,7 @@ Machines::Machines(const Plan& plan, fs::path directory)
                       features.evicts ? stream::WhenFull::delete_oldest : stream::WhenFull::refuse,
                       disk_bytes_max / 2};
     options.journal_bytes = features.journal ? sizes.journal_bytes : 0;
+    options.reuse_segments = plan.seed % 4 != 0;
     if (features.encryption) options.cipher = encrypt::make_cipher(keys, 1).value();
     if (features.store)
       options.tier = {.store = store, .cache_bytes = sizes.tier_cache_bytes, .download_threads = 2};

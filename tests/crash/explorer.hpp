@@ -62,6 +62,7 @@ class Explorer {
       kind.compacts = false;
     else if (random_.one_in(2))
       kind.retention_bytes = 3 * small_segment;
+    kind.reuses = !random_.one_in(3);
     machine_.disks.logs.push_back(make_disk(std::move(name)));
     machine_.logs.emplace_back(random_.bits(), kind);
   }

@@ -25,7 +25,8 @@ struct LogKind {
   bool is_replica = false;  // each entry has one record, so indexes equal offsets
   bool compacts = false;
   bool stores_checkpoints = false;
-  bool grows = false;  // its segments start small, so appends prepare their own pages
+  bool grows = false;   // its segments start small, so appends prepare their own pages
+  bool reuses = false;  // its small segments are reused, shrunk in steps and truncated in place
   std::uint64_t retention_bytes = 0;
 };
 
@@ -57,6 +58,7 @@ struct LogModel {
       // As a partition with write caching.
       if (!journal) options.sync.every_bytes = small_segment;
     }
+    options.reuse_segments = kind.reuses;
     options.retention.bytes = kind.retention_bytes;
     if (kind.compacts) {
       Compaction& compaction = options.compaction.emplace();

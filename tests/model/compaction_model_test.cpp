@@ -76,6 +76,7 @@ class CompactionRun {
   Options options() {
     Options options = small_log();
     options.environment = environment_;
+    options.reuse_segments = true;
     Compaction& compaction = options.compaction.emplace();
     compaction.delete_retention = milliseconds(retention_ms);
     compaction.key_map_bytes = map_bytes_;

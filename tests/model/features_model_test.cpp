@@ -67,6 +67,7 @@ class Run {
     if (draws("suffixes")) offer("truncate_suffix", &Run::truncate_suffix);
     if (draws("snapshots")) offer("snapshot", &Run::take_snapshot);
     reads_apart_ = draws("read-only");
+    reuses_ = draws("reuse");
     open();
   }
 
@@ -102,6 +103,7 @@ class Run {
     options.background = background_;
     options.environment = environment_;
     options.journal = journal_;
+    options.reuse_segments = reuses_;
     options.cipher = cipher_of(first_key_, keys_);
     if (compresses_) options.compression.codec = run_codec();
     if (expected_.compacts) options.compaction = Compaction{.key_map_bytes = 1u << 16};
@@ -333,6 +335,7 @@ class Run {
   bool compresses_ = false;
   bool journals_ = false;
   bool reads_apart_ = false;
+  bool reuses_ = false;
 
   ExpectedLog expected_;
   Completions seen_;

@@ -64,6 +64,7 @@ class Run {
     options.first_offset = first_;
     options.environment = environment_;
     options.index_interval_bytes = random().one_in(2) ? 1024 : 4096;
+    options.reuse_segments = !random().one_in(3);
     log_.emplace(open_log(storage_, options));
   }
 

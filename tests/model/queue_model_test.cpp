@@ -30,6 +30,7 @@ class QueueRun {
     options_.retention.bytes = random_.between(1, limit / 2);
     options_.log_bytes_max = limit;
     options_.reader_pins = true;
+    options_.reuse_segments = seed % 2 == 0;
     reopen();
   }
 

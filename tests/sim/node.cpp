@@ -51,6 +51,7 @@ Result<void> Node::open() {
       std::make_shared<test::SettableEnvironment>(random(), static_cast<std::int64_t>(now_ms()));
   options.replicator = handle;
   options.delete_consumed = world.deletes_consumed();
+  options.reuse_segments = world.plan().seed % 4 != 0;
   auto opened = Log::open(storage, options);
   if (!opened) return opened.error();
   log.emplace(*std::move(opened));

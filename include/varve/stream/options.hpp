@@ -180,6 +180,9 @@ struct BrokerOptions {
 
   // JournalOptions::direct_io of the broker's journal.
   bool journal_direct_io = true;
+
+  // Options::reuse_segments of the partitions. WhenFull::delete_oldest turns it off.
+  std::optional<bool> reuse_segments{};
 };
 
 // Three quarters of the limit of the process's cgroup or of the machine's memory, whichever is less,

@@ -72,6 +72,8 @@ void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
       "disk.when_full", broker.disk.when_full,
       {{"refuse", stream::WhenFull::refuse}, {"delete_oldest", stream::WhenFull::delete_oldest}});
   settings.add_size("disk.reserve_bytes", broker.disk.reserve_bytes);
+  settings.add_choice("disk.reuse_segments", broker.reuse_segments,
+                      {{"auto", std::nullopt}, {"true", true}, {"false", false}});
   settings.add_size("broker.uncompressed_batch_bytes_max", broker.uncompressed_batch_bytes_max,
                     1024);
   settings.add_size("broker.fetch_bytes_max", broker.fetch_bytes_max, 1024, 1U << 30);

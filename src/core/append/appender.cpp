@@ -31,7 +31,7 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),
       flusher_(versions, *this, mutex_, end.next_position, std::move(journal)) {
-  versions.on_no_space([this] { discard_spare(); });
+  versions.on_no_space([this] { free_unused_files(); });
 }
 
 void Appender::on_work(std::function<void()> ahead, std::function<void()> chores) {

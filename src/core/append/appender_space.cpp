@@ -54,7 +54,8 @@ Result<void> Appender::reserve_append(std::uint64_t bytes) {
 void Appender::make_plan(std::uint64_t reach) noexcept {
   const JournalMember* const member = flusher_.member();
   const bool journaled = member != nullptr && member->serves(unsynced_bytes());
-  plan_ = policy_.plan(active_->base_position() + reach, journaled);
+  plan_ = policy_.plan(active_->base_position() + reach, journaled,
+                       /*is_reused=*/reach <= active_->space().old().bytes);
   written_bytes_min_.store(plan_.written_bytes_min, std::memory_order_relaxed);
 }
 
@@ -88,6 +89,35 @@ Result<void> Appender::make_ready() {
     VARVE_TRY(
         space.make_ready(std::min(space.ready() + step_bytes, asked.pages_until), asked.pages));
   return {};
+}
+
+bool Appender::free_unused_files() {
+  allocator_.discard();
+  return core_->free_files.free_all();
+}
+
+// In the order in which a file passes through them.
+void Appender::expire_old_bytes(Deadline& next) {
+  if (const OldBytes old = allocator_.old_in_spare(); old.bytes != 0) {
+    if (!core_->free_files.may_stay(old)) allocator_.discard();
+    be_called_in(next, FreeFiles::poll_interval);
+  }
+  const std::shared_ptr<SegmentWriter> segment = active();
+  if (!segment || segment->space().old().bytes <= segment->frames_end()) return;
+  be_called_in(next, FreeFiles::poll_interval);
+  if (core_->free_files.may_keep_in_use(segment->space().old())) return;
+  const auto begin = std::chrono::steady_clock::now();
+  const auto erased = segment->space().erase_step();
+  if (erased.value_or(false))
+    pause_freeing(next, begin);
+  else if (erased.has_value())
+    (void)erase_old_bytes();
+}
+
+Result<void> Appender::erase_old_bytes() {
+  const std::lock_guard lock(mutex_);
+  VARVE_TRY(check_open());
+  return active_ ? active_->erase_old(/*is_final=*/false) : Result<void>();
 }
 
 // Pages cannot be made smaller, so the log leaves large ones by rolling.

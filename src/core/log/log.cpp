@@ -174,6 +174,7 @@ Result<void> Log::tick() {
   Deadline ignored;
   auto prepared = log.maintenance->prepare();
   auto done = log.maintenance->run(ignored);
+  log.maintenance->free_space(ignored);
   if (auto compacted = log.maintenance->compact_when_due(ignored, Pace::free); done)
     done = std::move(compacted);
   return log.report_failure(prepared ? std::move(done) : std::move(prepared));

@@ -48,6 +48,7 @@ struct Log::Impl {
   };
   Helper ahead{};     // prepares what appends will need
   Helper recorder{};  // records and flushes, which waits for the medium
+  Helper freer{};     // frees disk space in steps, on the recorder's thread
   Helper compactor{};
   Helper unmapper{};  // closes idle segments, also of a read-only log; see wake_unmapper()
   std::optional<detail::CallbackAppends> callbacks{};
@@ -74,6 +75,8 @@ struct Log::Impl {
     if (appender) appender->on_work(nullptr, nullptr);
     if (core) core->position_listener.set(nullptr);
     if (core) core->segments.set_timer(nullptr);  // which Readers and Pins may keep
+    if (core) core->free_files.on_work(nullptr);
+    freer.place.reset();
     unmapper.place.reset();
     ahead.place.reset();
     recorder.place.reset();

@@ -53,7 +53,9 @@ Result<void> Log::retire_key(std::uint32_t id) {
     if (usage.checkpoint) VARVE_TRY(log.reencrypt_checkpoint());
     if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(reencrypt(*log.editor, usage)));
   }
-  return {};
+  // Deleted records may have that key too.
+  log.appender->free_unused_files();
+  return log.appender->erase_old_bytes();
 }
 
 Result<void> Log::Impl::check_retirable(std::uint32_t key_id) const {

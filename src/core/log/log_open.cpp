@@ -281,6 +281,14 @@ Result<void> Log::Impl::start_background() {
       next = std::chrono::steady_clock::now() + retry_after;
     return next;
   });
+  freer.thread = recorder.thread;
+  freer.place = add_task(freer, [this]() -> Deadline {
+    Deadline next;
+    if (!guarded([&] { maintenance->free_space(next); }))
+      next = std::chrono::steady_clock::now() + retry_after;
+    return next;
+  });
+  core->free_files.on_work([this] { freer.place->notify(); });
   if (core->options.compaction) VARVE_TRY(start_compactor());
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
   core->position_listener.set([this] {
@@ -423,7 +431,7 @@ Result<void> Log::Impl::close_writer() {
   if (closed) closed = editor->sealer.seal_rolled();
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
-  appender->discard_spare();
+  appender->free_unused_files();
   if (JournalMember* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
   if (!closed_within || callbacks->queue().handles_here()) lock.reset();

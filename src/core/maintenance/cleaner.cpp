@@ -395,8 +395,12 @@ Result<void> free_scratch_name(VersionSet& versions, const SegmentMeta& meta) {
 Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
   const LogCore& core = versions.core;
   const SegmentMeta& meta = made.meta;
-  VARVE_TRY_ASSIGN(const bool named,
-                   take_name(*core.storage, compact_name({meta.base_offset}), core.log, meta));
+  // Renaming over the first original would free it at once.
+  const auto vacate = [&] {
+    if (!made.replaced.empty()) versions.set_aside()(made.replaced.front().id, meta.name());
+  };
+  VARVE_TRY_ASSIGN(const bool named, take_name(*core.storage, compact_name({meta.base_offset}),
+                                               core.log, meta, vacate));
   if (!named)
     return advised(damage_error(compact_name({meta.base_offset}),
                                 "the compacted segment was deleted before it could be renamed"),

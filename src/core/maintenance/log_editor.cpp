@@ -33,24 +33,25 @@ Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
   return {};
 }
 
-// Readers and hard-linked snapshots share the files, so the segment that contains `new_end` is not
-// modified but copied. Returns nullopt if there is no such segment, or no record stays.
-Result<std::optional<Rewritten>> copy_shortened(VersionSet& versions, const PausedEnd& paused,
-                                                std::uint64_t new_end) {
+// Returns what stays of the segment that contains `new_end`: nothing if there is no such segment, or
+// if no record stays.
+Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paused,
+                                     std::uint64_t new_end) {
   LogCore& core = versions.core;
-  const std::vector<SegmentMeta> all = paused.all_segments(*versions.current());
+  const auto version = versions.current();
+  const std::vector<SegmentMeta> all = paused.all_segments(*version);
   const auto segment = std::ranges::find_if(all, [&](const SegmentMeta& one) {
     return one.base_offset < new_end && new_end < one.end_offset;
   });
-  if (segment == all.end() || new_end == core.marks.start.load()) return std::optional<Rewritten>();
+  if (segment == all.end() || new_end == core.marks.start.load()) return SegmentPrefix();
   VARVE_TRY(free_scratch_name(versions, *segment));
-  auto copy = copy_segment_prefix(core, *segment, new_end, paused.end.append_time_ms);
-  if (!copy) {
-    (void)core.storage->remove(compact_name({segment->base_offset}));
-    return copy.error();
-  }
-  VARVE_TRY(versions.sync_names());
-  return std::optional(*std::move(copy));
+  std::optional<Index> index;
+  for (const RolledSegment& one : paused.unrecorded(*version))
+    if (one.meta.id == segment->id) index = Index(one.writer->index());
+  VARVE_TRY_ASSIGN(SegmentPrefix prefix,
+                   keep_segment_prefix(core, *segment, index, new_end, paused.end.append_time_ms));
+  if (prefix.copy) VARVE_TRY(versions.sync_names());
+  return prefix;
 }
 
 // New segments reuse the file names from the end on, so these files must go before any append.
@@ -58,7 +59,8 @@ Result<void> remove_truncated(VersionSet& versions) {
   Manifest manifest = versions.current()->manifest();
   std::vector<DroppedSegment> truncated = manifest.dropped;
   std::erase_if(truncated, [&](const auto& one) { return one.base_offset < manifest.next_offset; });
-  VARVE_TRY(remove_in_the_way(*versions.core.storage, manifest, manifest.next_offset));
+  VARVE_TRY(remove_in_the_way(*versions.core.storage, manifest, manifest.next_offset,
+                              versions.set_aside()));
   versions.forget_dropped(truncated);
   return {};
 }
@@ -87,11 +89,12 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
   const auto truncate = [&](Appender::Pause& pause, const MutexLock& lock) -> Result<void> {
     VARVE_TRY(check_new_end(core, new_end.value));
     if (new_end.value == pause.end().end.next_offset) return {};
-    VARVE_TRY_ASSIGN(const auto copy, copy_shortened(versions, pause.end(), new_end.value));
+    VARVE_TRY_ASSIGN(const SegmentPrefix prefix,
+                     prepare_prefix(versions, pause.end(), new_end.value));
+    const std::optional<Rewritten>& copy = prefix.copy;
     const auto version = versions.current();
     const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
-    const VersionEdit edit = truncate_edit(*version, pause.end(), new_end.value,
-                                           copy ? std::optional(copy->meta) : std::nullopt);
+    const VersionEdit edit = truncate_edit(*version, pause.end(), new_end.value, prefix.segments());
     auto committed = pause.commit(edit);
     if (!committed && copy && !core.failure.happened())
       (void)core.storage->remove(compact_name({copy->meta.base_offset}));
@@ -101,6 +104,7 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
       VARVE_TRY(remove_truncated(versions));
       if (copy) VARVE_TRY(put_in_place(versions, *copy));
       sealer.finish(unrecorded, *changes);
+      if (prefix.shortened) finish_shortened(core, *prefix.shortened);
       return pins.lower_to(new_end, lock);
     });
   };

@@ -63,6 +63,13 @@ Result<void> Maintenance::run(Deadline& next) {
   return report("housekeeping", std::move(done), run_failed_);
 }
 
+void Maintenance::free_space(Deadline& next) {
+  const std::lock_guard lock(freeing_);
+  if (core_.closed.load()) return;  // the files may belong to another process by now
+  core_.free_files.free_some(next);
+  if (!core_.failure.happened()) appender_.expire_old_bytes(next);
+}
+
 // Returns `result`. A lasting error is reported once, but Errc::no_space every time.
 Result<void> Maintenance::report(std::string_view task, Result<void> result,
                                  std::atomic<bool>& failed) {
@@ -192,12 +199,14 @@ bool Maintenance::delete_consumed_now() {
 
 bool Maintenance::make_room() {
   const bool consumed = delete_consumed_now();
-  const bool removed = log_.files.remove_all() || consumed;
+  bool removed = log_.files.remove_all() || consumed;
+  removed = core_.free_files.free_all() || removed;
   const SegmentMeta active = appender_.active_meta();
   const bool all_trimmed =
       active.base_offset < active.end_offset && active.end_offset <= core_.marks.start.load();
   if (!all_trimmed || !log_.sealer.seal_all() || !log_.trimmer.drop_spent()) return removed;
   log_.files.remove_all();
+  core_.free_files.free_all();
   return true;
 }
 
@@ -215,7 +224,7 @@ void Maintenance::warn_of_clock_skew() {
 
 void Maintenance::wait_for_others() {
   log_.cleaner.wait();
-  const std::lock_guard lock(preparing_);
+  const std::scoped_lock lock(preparing_, freeing_);
 }
 
 }  // namespace varve::inline v0::detail

@@ -28,6 +28,9 @@ class Maintenance {
   // Rolls, seals, trims, syncs and deletes files, as far as each is due.
   Result<void> run(Deadline& next);
 
+  // Frees a step of the space that deleted records still take.
+  void free_space(Deadline& next);
+
   // Runs a compaction pass if one is due. With Pace::limited that may take very long.
   Result<void> compact_when_due(Deadline& next, Pace pace);
 
@@ -61,6 +64,7 @@ class Maintenance {
   LogCore& core_;
   Appender& appender_;
   std::mutex preparing_;
+  std::mutex freeing_;
   bool space_reserved_ = false;  // under preparing_
   // Each is set from the first report of a failure until the task succeeds again.
   std::atomic<bool> prepare_failed_{false};

@@ -154,7 +154,8 @@ Result<void> Sealer::mark_clean() {
     (void)write_index(*active, *meta);
     // The next frame's header stays, because tailers look there for more.
     StorageFile& file = *active->shared_file()->file;
-    auto trimmed = file.resize(whole_pages(active->position().value + frame_header_bytes));
+    auto trimmed = active->erase_old(/*is_final=*/true);
+    if (trimmed) trimmed = file.resize(whole_pages(active->position().value + frame_header_bytes));
     if (trimmed) trimmed = file.sync();
     if (!trimmed) {
       core_.fail(trimmed.error());

@@ -16,21 +16,38 @@
 namespace varve::inline v0::detail {
 namespace {
 
+// The size from which a prefix stays in its file.
+std::uint64_t shortened_bytes_min(const Options& options) noexcept {
+  if (!options.reuse_segments.has_value()) return 1U << 20U;
+  return *options.reuse_segments ? 0 : ~std::uint64_t{0};
+}
+
 class PrefixCopier {
  public:
   PrefixCopier(const Options& options, const SegmentFile& from, SegmentOutput& to,
                std::uint64_t end_offset)
       : options_(options), from_(from), to_(to), end_offset_(end_offset) {}
 
-  // Returns the sequence number that follows the copied frames.
-  Result<std::uint64_t> copy(const SegmentMeta& segment, std::int64_t append_time_ms) {
+  // Copies the frames after `shortened`, or all if that is null. Returns the next sequence number.
+  Result<std::uint64_t> copy(const SegmentMeta& segment, const SegmentMeta* shortened,
+                             std::int64_t append_time_ms) {
     MappedSource source = from_.source({segment.end_position});
-    SegmentWalk walk(FrameReader(source, from_.header.salt), segment.start());
+    SegmentWalk walk(FrameReader(source, from_.header.salt),
+                     shortened == nullptr ? segment.start()
+                                          : SegmentState{{shortened->end_position},
+                                                         shortened->end_offset,
+                                                         shortened->end_sequence});
     FrameFields end{end_offset_, 0, append_time_ms, 0, flag_control};
     while (walk.state().next_offset < end_offset_) {
       VARVE_TRY_ASSIGN(const Frame frame, walk.read());
       if (!frame.good() || (frame.state == FrameState::open && frame.count == 0))
         return damaged(frame);
+      if (shortened != nullptr && to_.position().value == segment_header_bytes) {
+        const BeginBody begin{shortened->next_position(), shortened->named_id(),
+                              shortened->named_end()};
+        VARVE_TRY(to_.append(FrameFields::like(frame.header, flag_control), encode(begin), 0,
+                             sync_lag_unknown, no_time));
+      }
       walk.accept(frame);
       VARVE_TRY_ASSIGN(end.sequence, copy_frame(frame, walk.state()));
       end.epoch = frame.header.epoch;
@@ -106,24 +123,58 @@ class PrefixCopier {
   const std::uint64_t end_offset_;
 };
 
-}  // namespace
+// Ends the segment after its last whole frame below `end_offset`. Nullopt: all is to be copied, which
+// also reports damage.
+std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offset,
+                                 const Options& options) {
+  const auto entry = segment.find(Offset{end_offset});
+  if (!entry || entry->position < shortened_bytes_min(options) ||
+      entry->position % frame_alignment != 0)
+    return std::nullopt;
+  const SegmentFrames frames = segment.frames();
+  const auto first = frames.read({entry->position});
+  if (!first || !first->good() || first->header.base_offset != entry->offset) return std::nullopt;
+  SegmentState end{first->position, entry->offset, first->header.sequence, no_time,
+                   entry->newest_ms};
+  for (SegmentWalk walk(frames.reader(), end); end.next_offset < end_offset; end = walk.state()) {
+    const auto frame = walk.read();
+    if (!frame || frame->state != FrameState::sealed) break;
+    walk.accept(*frame);
+    if (walk.state().next_offset > end_offset) break;
+  }
+  if (end.next_offset == segment.meta().base_offset) return std::nullopt;
 
-Result<Rewritten> copy_segment_prefix(LogCore& core, const SegmentMeta& segment,
-                                      std::uint64_t end_offset, std::int64_t append_time_ms) {
-  VARVE_TRY_ASSIGN(const auto from, map_listed(*core.storage, segment, core.log));
+  Rewritten made{segment.meta(), {}, std::make_unique<GrowingIndex>(options.index_interval_bytes)};
+  SegmentMeta& meta = made.meta;
+  meta.end_at(end);
+  if (meta.is_compacted()) meta.replaced = Replaced{meta.end_position, meta.id, meta.end_position};
+  const Index& index = segment.index();
+  for (std::size_t i = 0; i < index.size() && index(i).position < meta.end_position; ++i)
+    made.index->add(index(i));
+  return made;
+}
+
+Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentMeta* shortened,
+                              std::uint64_t end_offset, std::int64_t append_time_ms) {
+  const SegmentMeta& segment = from.meta();
   const SegmentHeader header =
       compacted_header(core, now_ms(core.options.environment.get(), Precision::exact));
 
   Rewritten made;
-  made.replaced = {segment};
+  SegmentMeta& meta = made.meta = segment;
+  if (shortened == nullptr) {
+    made.replaced = {segment};
+  } else {
+    meta.base_offset = shortened->end_offset;
+    meta.base_sequence = shortened->end_sequence;
+    meta.base_position = shortened->next_position();
+  }
   made.index = std::make_unique<GrowingIndex>(core.options.index_interval_bytes);
   VARVE_TRY_ASSIGN(const auto file,
-                   core.storage->open(compact_name({segment.base_offset}), OpenMode::create));
+                   core.storage->open(compact_name({meta.base_offset}), OpenMode::create));
   SegmentOutput output(*file, header, made.index.get());
-  SegmentMeta& meta = made.meta = segment;
-  VARVE_TRY_ASSIGN(
-      meta.end_sequence,
-      PrefixCopier(core.options, *from, output, end_offset).copy(segment, append_time_ms));
+  VARVE_TRY_ASSIGN(meta.end_sequence, PrefixCopier(core.options, *from.file(), output, end_offset)
+                                          .copy(segment, shortened, append_time_ms));
   VARVE_TRY(output.finish());
   meta.id = header.id;
   meta.end_offset = end_offset;
@@ -133,6 +184,37 @@ Result<Rewritten> copy_segment_prefix(LogCore& core, const SegmentMeta& segment,
   // of the original.
   meta.replaced = Replaced{meta.end_position, meta.id, meta.end_position};
   return made;
+}
+
+}  // namespace
+
+Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segment,
+                                          const std::optional<Index>& index,
+                                          std::uint64_t end_offset, std::int64_t append_time_ms) {
+  const std::uint32_t interval = core.options.index_interval_bytes;
+  const bool may_shorten = segment.end_position > shortened_bytes_min(core.options);
+  VARVE_TRY_ASSIGN(Segment from,
+                   may_shorten && !index
+                       ? Segment::open(*core.storage, segment, core.log, interval)
+                       : Segment::open_without_index(*core.storage, segment, core.log));
+  if (index) from = Segment(segment, from.file(), *index);
+
+  SegmentPrefix prefix;
+  if (may_shorten) prefix.shortened = shorten(from, end_offset, core.options);
+  const SegmentMeta* const shortened = prefix.shortened ? &prefix.shortened->meta : nullptr;
+  const std::uint64_t base_offset = shortened ? shortened->end_offset : segment.base_offset;
+  if (base_offset == end_offset) return prefix;
+  auto copy = copy_prefix(core, from, shortened, end_offset, append_time_ms);
+  if (!copy) (void)core.storage->remove(compact_name({base_offset}));
+  VARVE_TRY_ASSIGN(prefix.copy, std::move(copy));
+  return prefix;
+}
+
+void finish_shortened(LogCore& core, const Rewritten& shortened) {
+  const SegmentMeta& meta = shortened.meta;
+  (void)store_index(*core.storage, *shortened.index, {meta.base_offset},
+                    {core.log, meta.id, meta.end_position});  // optional
+  if (const auto file = core.storage->stat(meta.name())) core.free_files.add_tail(meta, file->size);
 }
 
 }  // namespace varve::inline v0::detail

@@ -1,7 +1,10 @@
-// Copies the first records of a segment into a new file, for Log::truncate_suffix.
+// What Log::truncate_suffix keeps of the segment that holds the new end. Readers and hard-linked
+// snapshots share its file, so nothing in it is overwritten.
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <vector>
 
 #include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
@@ -10,13 +13,30 @@
 
 namespace varve::inline v0::detail {
 
-// Writes the records of `segment` below `end_offset` to `<base>.compact` as a compacted segment,
-// and syncs the file but not its name. `end_offset` is inside the segment. `append_time_ms` is the
-// log's. The caller removes the file after an error.
+// The whole frames stay where they are, and the records of a frame that is cut are copied. A short
+// prefix is copied entirely, so that truncations do not leave many small segments.
+struct SegmentPrefix {
+  std::optional<Rewritten> shortened{};  // the same segment and file with an earlier end
+  std::optional<Rewritten> copy{};       // a compacted segment after it
+
+  std::vector<SegmentMeta> segments() const {
+    std::vector<SegmentMeta> all;
+    if (shortened) all.push_back(shortened->meta);
+    if (copy) all.push_back(copy->meta);
+    return all;
+  }
+};
+
+// `end_offset` is inside `segment`, and `index` is its index unless that is in a file.
+// `append_time_ms` is the log's. Syncs the copy but not its name, which is `<base>.compact`.
 //
 // Errors: Errc::corrupt (the records to keep are damaged), Errc::unsupported_format (`end_offset`
 // is inside a batch whose codec is missing), or the storage's.
-Result<Rewritten> copy_segment_prefix(LogCore& core, const SegmentMeta& segment,
-                                      std::uint64_t end_offset, std::int64_t append_time_ms);
+Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segment,
+                                          const std::optional<Index>& index,
+                                          std::uint64_t end_offset, std::int64_t append_time_ms);
+
+// Once the manifest lists the segment: writes its index, and frees the rest of its file later.
+void finish_shortened(LogCore& core, const Rewritten& shortened);
 
 }  // namespace varve::inline v0::detail

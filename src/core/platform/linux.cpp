@@ -121,9 +121,44 @@ int sync_file_system(int fd) noexcept { return ::syncfs(fd); }
 
 int allocate(int fd, off_t size) noexcept { return ::fallocate(fd, 0, 0, size); }
 
-void punch_hole(int fd, off_t begin, off_t size) noexcept {
-  (void)::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, begin, size);
+int punch_hole(int fd, off_t begin, off_t size) noexcept {
+  return ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, begin, size);
 }
+
+int take_lease(int fd) noexcept {
+  // On others, such as overlayfs, a mapping does not count once its descriptor is closed. And a
+  // copy-on-write file system gains nothing from overwriting.
+  constexpr std::array<std::uint32_t, 3> ext4_xfs_tmpfs{0xEF53, 0x58465342, 0x01021994};
+  struct statfs status {};
+  if (::fstatfs(fd, &status) != 0) return -1;
+  if (std::ranges::count(ext4_xfs_tmpfs, static_cast<std::uint32_t>(status.f_type)) == 0) {
+    errno = EOPNOTSUPP;
+    return -1;
+  }
+
+  // An open(2) signals the lease's owner, and a new lease always gets one. Until it is removed, that
+  // is this thread, with a signal that is blocked here and harmless by default.
+  sigset_t urgent;
+  sigset_t before;
+  ::sigemptyset(&urgent);
+  ::sigaddset(&urgent, SIGURG);
+  const f_owner_ex owner{F_OWNER_TID, static_cast<pid_t>(::syscall(SYS_gettid))};
+  if (::fcntl(fd, F_SETSIG, SIGURG) != 0 || ::fcntl(fd, F_SETOWN_EX, &owner) != 0) return -1;
+  ::pthread_sigmask(SIG_BLOCK, &urgent, &before);
+  int error = ::fcntl(fd, F_SETLEASE, F_WRLCK) == 0 ? 0 : errno;
+  (void)::fcntl(fd, F_SETOWN, 0);
+  if (error == 0 && ::fcntl(fd, F_GETLEASE) != F_WRLCK) {
+    const timespec no_wait{};
+    (void)::sigtimedwait(&urgent, nullptr, &no_wait);
+    release_lease(fd);
+    error = EAGAIN;
+  }
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  errno = error;
+  return error == 0 ? 0 : -1;
+}
+
+void release_lease(int fd) noexcept { (void)::fcntl(fd, F_SETLEASE, F_UNLCK); }
 
 int write_back(int fd, off_t begin, off_t size) noexcept {
   return ::sync_file_range(

@@ -57,8 +57,16 @@ int sync_file_system(int fd) noexcept;
 // Reserves the first `size` bytes and grows the file to them. May fail with EOPNOTSUPP or ENOSYS.
 int allocate(int fd, off_t size) noexcept;
 
+// Frees a range, which then reads as zeros. May fail with EOPNOTSUPP.
+int punch_hole(int fd, off_t begin, off_t size) noexcept;
+
+// Succeeds only if `fd` is the only descriptor or mapping of its file in any process, and makes others
+// wait in open(2) until release_lease(). Fails with EAGAIN if it is not, and otherwise if that is
+// unknown. The application receives no signal.
+int take_lease(int fd) noexcept;
+void release_lease(int fd) noexcept;
+
 // Hints, which may do nothing. For drop_cache(), a size of zero means the rest of the file.
-void punch_hole(int fd, off_t begin, off_t size) noexcept;
 int write_back(int fd, off_t begin, off_t size) noexcept;
 int drop_cache(int fd, off_t begin, off_t size) noexcept;
 

@@ -150,7 +150,17 @@ int sync_file_system(int /*fd*/) noexcept { return fail_with(ENOSYS); }
 // macOS has no posix_fallocate. The caller writes zeros instead.
 int allocate(int /*fd*/, off_t /*size*/) noexcept { return fail_with(ENOSYS); }
 
-void punch_hole(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept {}
+int punch_hole(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept {
+  errno = EOPNOTSUPP;
+  return -1;
+}
+
+int take_lease(int /*fd*/) noexcept {
+  errno = EOPNOTSUPP;
+  return -1;
+}
+void release_lease(int /*fd*/) noexcept {}
+
 int write_back(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }
 int drop_cache(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }
 

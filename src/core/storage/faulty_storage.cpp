@@ -189,6 +189,13 @@ class FaultyFile final : public StorageFile {
     return done;
   }
 
+  Result<bool> resize_if_exclusive(std::uint64_t size) override {
+    const Call call = begin(StorageOp::resize);
+    if (!call) return *call.error;
+    const std::lock_guard lock(state_->mutex);
+    return state_->files.resize_if_exclusive(*inode_, *inner_, size);
+  }
+
   Result<void> sync() override {
     const Call call = begin(StorageOp::sync);
     if (call.error && !call.injected) return *call.error;

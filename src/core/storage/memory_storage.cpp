@@ -135,6 +135,25 @@ class Node {
     return 0;
   }
 
+  bool shorten_if_exclusive(std::uint64_t size) {
+    const std::lock_guard lock(mutex_);
+    if (files_ != 1 || pins_ != 0 || was_shared_) return false;
+    if (size >= size_) return true;
+    pages_.clear(static_cast<std::size_t>(size), size_);
+    size_ = static_cast<std::size_t>(size);
+    return true;
+  }
+
+  void count_file(int change) noexcept {
+    const std::lock_guard lock(mutex_);
+    files_ += change;
+  }
+
+  void mark_shared() noexcept {
+    const std::lock_guard lock(mutex_);
+    was_shared_ = true;
+  }
+
   int allocate(std::uint64_t size) {
     const std::lock_guard lock(mutex_);
     return size > size_ ? grow(size) : 0;
@@ -189,6 +208,8 @@ class Node {
   Pages pages_;
   std::size_t size_ = 0;
   std::size_t pins_ = 0;
+  int files_ = 0;
+  bool was_shared_ = false;
 };
 
 class MemoryMapping final : public StorageMapping {
@@ -223,7 +244,10 @@ class MemoryMapping final : public StorageMapping {
 class MemoryFile final : public StorageFile {
  public:
   MemoryFile(std::shared_ptr<Node> node, std::string path, bool writable)
-      : node_(std::move(node)), path_(std::move(path)), writable_(writable) {}
+      : node_(std::move(node)), path_(std::move(path)), writable_(writable) {
+    node_->count_file(1);
+  }
+  ~MemoryFile() override { node_->count_file(-1); }
 
   Result<std::uint64_t> size() const override { return node_->size(); }
 
@@ -243,6 +267,10 @@ class MemoryFile final : public StorageFile {
   }
   Result<void> resize(std::uint64_t size) override {
     return writable_ ? check(node_->resize(size), "resize") : read_only("resize");
+  }
+  Result<bool> resize_if_exclusive(std::uint64_t size) override {
+    if (!writable_) return read_only("resize");
+    return node_->shorten_if_exclusive(size);
   }
   Result<void> sync() override { return {}; }
 
@@ -314,6 +342,7 @@ class MemoryStorage final : public StorageBackend {
       const auto found = names_.find(name);
       if (found == names_.end()) return missing(name, "share");
       node = found->second;
+      node->mark_shared();
     }
     auto& other = static_cast<MemoryStorage&>(to);
     const std::lock_guard lock(other.mutex_);

@@ -351,6 +351,29 @@ Result<void> PosixFile::resize(std::uint64_t size) {
   return {};
 }
 
+Result<bool> PosixFile::resize_if_exclusive(std::uint64_t size) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+  VARVE_TRY(check_writable("resize"));
+  if (platform::take_lease(fd_.get()) != 0) {
+    if (errno == EAGAIN) return false;
+    return failure(path_, "take a lease");
+  }
+  const auto release = [](PosixFile* file) { platform::release_lease(file->fd_.get()); };
+  const std::unique_ptr<PosixFile, decltype(release)> lease(this, release);
+  VARVE_TRY_ASSIGN(const auto status, status_of(fd_, path_));
+  if (status.st_nlink != 1) return false;
+  if (size < static_cast<std::uint64_t>(status.st_size)) VARVE_TRY(resize(size));
+  return true;
+}
+
+Result<void> PosixFile::erase(Position begin, Position end) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+  const auto at = static_cast<off_t>(begin.value);
+  if (begin < end && platform::punch_hole(fd_.get(), at, static_cast<off_t>(end - begin)) == 0)
+    return {};
+  return write_zeros(begin, end);
+}
+
 Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode mode) {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (size == 0) return Error(Errc::invalid_argument, path_ + ": cannot map zero bytes");

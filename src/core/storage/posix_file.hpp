@@ -57,6 +57,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   Result<void> write_zeros(Position begin, Position end) override;
   Result<void> allocate(std::uint64_t size) override;
   Result<void> resize(std::uint64_t size) override;
+  Result<bool> resize_if_exclusive(std::uint64_t size) override;
+  Result<void> erase(Position begin, Position end) override;
   Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override;
 
   Result<void> check_space() const override;
@@ -76,8 +78,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   void release(Position begin, Position end) noexcept override {
     const auto use = directory_->try_use();
     if (!use) return;
-    platform::punch_hole(fd_.get(), static_cast<off_t>(begin.value),
-                         static_cast<off_t>(end - begin));
+    (void)platform::punch_hole(fd_.get(), static_cast<off_t>(begin.value),
+                               static_cast<off_t>(end - begin));
   }
 
   void write_out() const noexcept override {

@@ -62,6 +62,7 @@ void Inode::show_medium(std::uint64_t position, std::span<std::byte> bytes) {
 }
 
 Result<SimulatedFile::Seen> Inode::look() {
+  if (reader_ == nullptr) return system_error(EIO, "the simulated disk could not reopen a file");
   for (const Window& window : windows_) image_.changed(0, window.size, false);
   VARVE_TRY_ASSIGN(const std::uint64_t size, reader_->size());
   return SimulatedFile::Seen{.size = size,
@@ -186,6 +187,20 @@ Result<void> SimulatedDisk::sync_names() {
   durable_names_ = names_;
   unsynced_.clear();
   return {};
+}
+
+// The inode's own reader is closed meanwhile, because it would count as another user.
+Result<bool> SimulatedDisk::resize_if_exclusive(Inode& inode, StorageFile& file,
+                                                std::uint64_t size) {
+  const auto named = names_.find(inode.name_);
+  if (named == names_.end() || named->second.get() != &inode) return false;
+  VARVE_TRY_ASSIGN(const std::uint64_t before, file.size());
+  const std::lock_guard lock(inode.mutex_);
+  inode.reader_.reset();
+  auto resized = file.resize_if_exclusive(size);
+  if (resized.value_or(false) && size < before) inode.image_.truncated(size);
+  VARVE_TRY_ASSIGN(inode.reader_, inner_->open(inode.name_, OpenMode::read));
+  return resized;
 }
 
 // The names that a loss of power leaves.

@@ -80,6 +80,9 @@ class SimulatedDisk {
   Result<void> remove(std::string_view name);
   Result<void> sync_names();
 
+  // Calls that of `file`, which is the inner storage's file of `inode`.
+  Result<bool> resize_if_exclusive(Inode& inode, StorageFile& file, std::uint64_t size);
+
   // The inner storage becomes what a loss of power leaves. Files that were open are no longer those
   // that have their names.
   Result<void> cut_power(const Dice& dice);

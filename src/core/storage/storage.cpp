@@ -21,4 +21,8 @@ Result<void> StorageFile::write_zeros(Position begin, Position end) {
 
 void StorageFile::release(Position /*begin*/, Position /*end*/) noexcept {}
 
+Result<bool> StorageFile::resize_if_exclusive(std::uint64_t /*size*/) {
+  return Error(std::make_error_code(std::errc::operation_not_supported));
+}
+
 }  // namespace varve::inline v0

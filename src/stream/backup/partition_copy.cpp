@@ -82,6 +82,7 @@ Result<void> write_archived(const Context& context, const PartitionView& view,
 Options backup_log_options() {
   Options options;
   options.reserve_bytes = 16u << 10;
+  options.reuse_segments = false;  // a backup holds no records beyond its end
   options.background = Background::manual;
   options.codecs = compress::all_codecs();
   options.codecs.push_back(batch_codec());

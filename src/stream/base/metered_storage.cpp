@@ -36,6 +36,11 @@ class MeteredFile final : public ForwardingFile {
     charged_ = std::min(charged_.load(), length);
     return ForwardingFile::resize(length);
   }
+  Result<bool> resize_if_exclusive(std::uint64_t length) override {
+    charged_ = std::min(charged_.load(), length);
+    return inner_.resize_if_exclusive(length);
+  }
+  Result<void> erase(Position begin, Position end) override { return inner_.erase(begin, end); }
 
  private:
   // A log lets one thread at a time grow a file.

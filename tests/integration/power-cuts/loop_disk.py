@@ -9,6 +9,7 @@ from pathlib import Path
 
 EXT4_IOC_SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
+REUSED_SALT = b"\x01RE"
 SYNCED, UNSYNCED = b"s" * 4096, b"u" * 4096
 
 
@@ -52,6 +53,15 @@ class LoopDisk:
             if chance.random() < 0.3:
                 with opened(max(folder.glob("0*.log")), os.O_RDONLY) as segment:
                     os.fdatasync(segment)
+
+    def count_reused(self):
+        """Returns how many logs end in a reused file."""
+        count = 0
+        for folder in {one.parent for one in self.path.rglob("0*.log")}:
+            # The killed process may still be deleting one.
+            with contextlib.suppress(FileNotFoundError), max(folder.glob("0*.log")).open("rb") as last:
+                count += last.read(43)[40:] == REUSED_SALT
+        return count
 
     def cut(self):
         """Stops all writing. What is not on the device is lost when it is unmounted."""

@@ -23,6 +23,7 @@ class PowerCuts(unittest.TestCase):
         self.chance = random.Random(SEED)
         self.disks = {}
         self.clients = []
+        self.reused_at_cuts = 0
 
     def test_broker(self):
         self.endure([Node()])
@@ -32,6 +33,19 @@ class PowerCuts(unittest.TestCase):
 
     def test_cluster(self):
         self.endure(Cluster(3, FAST_ELECTIONS).nodes)
+
+    def test_broker_on_reused_files(self):
+        self.endure_reuse([Node()])
+
+    def test_cluster_on_reused_files(self):
+        self.endure_reuse(Cluster(3, FAST_ELECTIONS).nodes)
+
+    def endure_reuse(self, nodes):
+        for node in nodes:
+            node.settings["disk.reuse_segments"] = "true"
+        self.endure(nodes, witnesses.trimmed_writers)
+        print(f"{self.reused_at_cuts} active segments were reused files at a cut")
+        self.assertGreater(self.reused_at_cuts, 0)
 
     def endure(self, nodes, make_clients=witnesses.mixed_clients, fast_commit=False):
         for node in nodes:
@@ -105,6 +119,7 @@ class PowerCuts(unittest.TestCase):
             if chance.random() < 0.3:
                 node.process.wait()
                 self.disks[node].write_back_some(chance)
+            self.reused_at_cuts += self.disks[node].count_reused()
             self.disks[node].cut()
         for node in nodes:
             node.kill()

@@ -41,6 +41,12 @@ def large_writers(address, replicas, seed):
     return [LargeRecords(address, seed, index) for index in range(partitions)]
 
 
+def trimmed_writers(address, replicas, seed):
+    config = {"segment.bytes": str(256 << 10), "retention.bytes": str(2 << 20)}
+    create_topic(address, "trimmed", 2, config, replicas)
+    return [TrimmedRecords(address, seed, index) for index in range(2)]
+
+
 def identity(message):
     return (message.topic(), message.partition(), message.offset(), message.key(),
             zlib.crc32(message.value()))
@@ -136,6 +142,40 @@ class LargeRecords(Records):
 
     def stored(self):
         return {one for one in super().stored() if one[1] == self.partition}
+
+
+class TrimmedRecords(Records):
+    """Overwrites reused segments, and reads its records back before retention deletes them."""
+
+    BATCH = 30
+
+    def __init__(self, address, seed, partition):
+        super().__init__(address, seed + partition)
+        self.partition = partition
+        self.consumer = make_consumer(address, auto_offset_reset="error", check_crcs=True,
+                                      fetch_error_backoff_ms=20, fetch_wait_max_ms=10, **QUICK)
+        self.recent = collections.deque(maxlen=2 * self.BATCH)
+
+    def delivered(self, error, message):
+        assert not error, error
+        self.recent.append(identity(message))
+
+    def step(self):
+        for _ in range(self.BATCH):
+            value = self.chance.randbytes(self.chance.randint(1, 30_000))
+            self.producer.produce("trimmed", value, self.chance.randbytes(8), self.partition,
+                                  on_delivery=self.delivered)
+            while len(self.producer) > 0:
+                self.producer.poll(0.001)
+        self.check()
+        self.promises += 1
+
+    def check(self):
+        self.consumer.assign([TopicPartition("trimmed", self.partition, self.recent[0][2])])
+        for wanted in self.recent:
+            message = self.consumer.poll(TIMEOUT)
+            assert message is not None and not message.error(), f"{wanted} is lost"
+            assert identity(message) == wanted, f"{wanted} reads as {identity(message)}"
 
 
 class Reads(Witness):

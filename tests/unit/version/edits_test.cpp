@@ -99,7 +99,7 @@ TEST_CASE("edits: sealing all leaves no rolled or active segment", "[version]") 
 
 TEST_CASE("edits: a truncation drops later segments and epochs", "[version]") {
   const FourSegments log;
-  const Manifest between = log.after(truncate_edit(log.version, log.paused, 10, std::nullopt));
+  const Manifest between = log.after(truncate_edit(log.version, log.paused, 10, {}));
   CHECK(ids_of(between.segments) == Ids{1});
   CHECK(ids_of(between.dropped) == Ids{2, 3, 4});
   CHECK(between.next_segment_id == 5);
@@ -109,7 +109,7 @@ TEST_CASE("edits: a truncation drops later segments and epochs", "[version]") {
   SegmentMeta copy = numbered_segment(4);
   copy.id = compacted_id | 9;
   copy.end_offset = 35;
-  const VersionEdit inside = truncate_edit(log.version, log.paused, 35, copy);
+  const VersionEdit inside = truncate_edit(log.version, log.paused, 35, {copy});
   CHECK(inside.removed.empty());
   CHECK(ids_of(log.after(inside).segments) == Ids{1, 2, 3, copy.id});
   CHECK(log.after(inside).next_offset == 35);

@@ -1,5 +1,5 @@
 // SegmentAllocator: creates the files of new segments. It prepares the next one in advance as the
-// spare, so that a roll only has to rename it.
+// spare, so that a roll only has to rename it. It reuses a dropped segment's file if there is one.
 #pragma once
 
 #include <algorithm>
@@ -50,6 +50,7 @@ class SegmentAllocator {
     else if (!is_missing(taken.error()))
       return taken.error();
     VARVE_TRY(give_name(*spare_, std::move(name)));
+    core_.free_files.note_new_segment(spare_->shared_file()->header.created_ms);
     return std::exchange(spare_, nullptr);
   }
 
@@ -62,7 +63,7 @@ class SegmentAllocator {
     const std::uint64_t doubled = std::min<std::uint64_t>(2 * header.capacity, segment_bytes_limit);
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes, full.position().value));
     header.capacity = std::max({static_cast<std::uint32_t>(doubled), least, usual_capacity()});
-    spare_.reset();  // the copy takes its file
+    discard_locked();  // the copy takes its name
     VARVE_TRY_ASSIGN(const auto file, create(header));
     auto copied = file->continue_from(full);
     if (!copied && is_transient(copied.error())) return copied;
@@ -74,26 +75,50 @@ class SegmentAllocator {
     return copied;
   }
 
-  // Deletes the spare, if there is one.
+  // Deletes the spare, if there is one. A reused file goes back to FreeFiles.
   void discard() {
     const std::lock_guard lock(mutex_);
-    if (!spare_) return;
-    spare_.reset();
-    (void)core_.storage->remove(spare_name);  // scratch: the next open would overwrite it
+    discard_locked();
+  }
+
+  // What the spare holds of a dropped segment.
+  OldBytes old_in_spare() {
+    const std::lock_guard lock(mutex_);
+    return spare_ ? spare_->space().old() : OldBytes{};
   }
 
  private:
+  void discard_locked() {
+    if (!spare_) return;
+    const std::uint64_t id = spare_->id();
+    const OldBytes old = spare_->space().old();
+    spare_.reset();
+    if (old.bytes == 0 || !core_.free_files.give_back(id, old))
+      (void)core_.storage->remove(spare_name);  // scratch: the next open would overwrite it
+  }
+
   Result<void> prepare_locked(std::uint64_t body_bytes, const PageShape& first_pages = {}) {
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
     if (spare_ && spare_->capacity() >= least) return {};
-    spare_.reset();
+    discard_locked();
     SegmentHeader header;
     header.log = core_.log;
     header.id = next_segment_id_;
     header.salt = random_bits(core_.options.environment.get());
     header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
     header.capacity = std::max(least, usual_capacity());
-    VARVE_TRY_ASSIGN(spare_, create(header, first_pages));
+    const auto old = core_.free_files.claim(header.capacity);
+    if (old) header.mark_reused();
+    // A reused file gains nothing from zeros that are synced in advance.
+    const bool as_asked = !old || first_pages.keeps_old_pages;
+    auto created =
+        create(header, as_asked ? first_pages : PageShape{small_page_bytes, 2 * small_page_bytes},
+               old.value_or(OldBytes{}));
+    if (!created && old) {
+      (void)core_.storage->remove(spare_name);  // which may free the space for a new one
+      return prepare_locked(body_bytes, first_pages);
+    }
+    VARVE_TRY_ASSIGN(spare_, std::move(created));
     ++next_segment_id_;
     return {};
   }
@@ -127,9 +152,10 @@ class SegmentAllocator {
   }
 
   Result<std::shared_ptr<SegmentWriter>> create(const SegmentHeader& header,
-                                                const PageShape& first_pages = {}) const {
+                                                const PageShape& first_pages = {},
+                                                const OldBytes& old = {}) const {
     return SegmentWriter::prepare(*core_.storage, header, core_.options.index_interval_bytes,
-                                  core_.options.reserve_bytes, first_pages);
+                                  core_.options.reserve_bytes, first_pages, old);
   }
 
   Result<void> give_name(SegmentWriter& segment, std::string name) {

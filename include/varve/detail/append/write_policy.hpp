@@ -64,13 +64,15 @@ class WritePolicy {
   void restart_at(std::uint64_t position) noexcept { synced_ = position; }
 
   // For an append that ends at `end`. `journaled`: its sync will go to a journal.
-  WritePlan plan(std::uint64_t end, bool journaled) const noexcept {
+  // `is_reused`: it overwrites an earlier segment, so its blocks need no zeros.
+  WritePlan plan(std::uint64_t end, bool journaled, bool is_reused = false) const noexcept {
     const std::uint64_t overdue = overdue_bytes(end);
     const std::uint64_t expected = std::max(sync_bytes_, overdue);
     if (journaled || is_rarely_synced(end)) return write_once(expected, 0);
     if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
       return stream(std::max(4 * overdue, sync_bytes_ / 4));
-    if (expected < small_sync_bytes) return overwrite(expected);
+    if (expected < small_sync_bytes)
+      return is_reused ? write_once(expected, 0) : overwrite(expected);
     // Appends go on during the syncs of a SyncPolicy, so their speed is worth some zeros.
     const std::uint64_t usual =
         has_sync_policy_ ? std::max(sync_bytes_ / 2, step_bytes) : sync_bytes_ / 16;
@@ -143,7 +145,7 @@ class WritePolicy {
     const std::uint64_t ahead = limit_ahead(ahead_bytes);
     return {.way = WriteWay::stream,
             .pages = {large_page_bytes, large_page_bytes},
-            .first_pages = {medium_page_bytes, all_reserved},
+            .first_pages = {medium_page_bytes, all_reserved, /*keeps_old_pages=*/true},
             .written_bytes_min = ~std::uint64_t{0},
             .ahead_bytes_min = ahead * 3 / 4,
             .ahead_bytes = ahead};

@@ -281,6 +281,10 @@ class Index {
     return growing_ ? growing_->size() : 0;
   }
 
+  IndexEntry operator()(std::size_t i) const noexcept {
+    return sealed_ ? (*sealed_)(i) : (*growing_)(i);
+  }
+
   // Returns the frame at which to start searching for an offset, or for the first record at or
   // after a time. Nullopt: start at the segment's first frame.
   std::optional<IndexEntry> find(Offset offset) const { return look_up(offset); }

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,6 +25,9 @@ namespace varve::inline v0::detail {
 // of the process.
 constexpr std::size_t removals_max = 16;
 
+// May rename the file of a dropped segment instead of deleting it, and returns whether it did.
+using SetAside = std::function<bool(std::uint64_t id, const std::string& name)>;
+
 // Whether the file that is named after `base_offset` belongs to a dropped segment. From
 // `end_offset` on, where the log continues, a newer segment may have taken the name.
 Result<bool> is_dropped(StorageBackend& storage, const Manifest& manifest,
@@ -34,20 +38,21 @@ Result<bool> is_dropped(StorageBackend& storage, const Manifest& manifest,
 // other files may not be durable, either.
 Result<std::vector<DroppedSegment>> remove_dropped(StorageBackend& storage,
                                                    const Manifest& manifest,
-                                                   const std::vector<DroppedSegment>& dropped);
+                                                   const std::vector<DroppedSegment>& dropped,
+                                                   const SetAside& set_aside = {});
 
 // Removes the files of all dropped segments that begin where the log ends or after that, whatever
 // is in them: the next segments will want their names, and must not be taken for them. The manifest
 // forgets those that are gone; that it drops them is durable already. An error: one cannot be
 // removed.
 Result<void> remove_in_the_way(StorageBackend& storage, Manifest& manifest,
-                               std::uint64_t end_offset);
+                               std::uint64_t end_offset, const SetAside& set_aside = {});
 
 // Gives a segment that was written as `written_as` its own name, which what it replaces may have,
 // and removes the index of that. False: there is no such file, or it is not this segment. The
-// caller syncs the names.
+// caller syncs the names. `vacate` is called just before the rename.
 Result<bool> take_name(StorageBackend& storage, const std::string& written_as, LogId log,
-                       const SegmentMeta& meta);
+                       const SegmentMeta& meta, const std::function<void()>& vacate = {});
 
 // Turns a missing file into Errc::corrupt, because a segment that the manifest lists must exist.
 Error missing_is_damage(const Error& error, const std::string& name);
@@ -82,7 +87,8 @@ inline bool is_unreadable(StorageBackend& storage, const std::string& name) {
 inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
                                                         const Manifest& manifest,
                                                         const std::vector<DroppedSegment>& dropped,
-                                                        bool in_the_way) {
+                                                        bool in_the_way,
+                                                        const SetAside& set_aside) {
   // Before the log's start no segment gets a name any more, so it is the dropped one's.
   const auto goes_too = [&](const DroppedSegment& one, const std::string& name) {
     if (manifest.lists(one.base_offset)) return false;
@@ -100,7 +106,7 @@ inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
     }
     if (file) file->reset();
     (void)storage.remove(index_name({one.base_offset}));  // may never have been written
-    if (storage.remove(name)) gone.push_back(one);
+    if ((set_aside && set_aside(one.id, name)) || storage.remove(name)) gone.push_back(one);
   }
   if (gone.empty()) return gone;
   return keep_failure([&]() -> Result<std::vector<DroppedSegment>> {
@@ -110,17 +116,18 @@ inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
 }
 
 inline Result<std::vector<DroppedSegment>> remove_dropped(
-    StorageBackend& storage, const Manifest& manifest, const std::vector<DroppedSegment>& dropped) {
-  return remove_files(storage, manifest, dropped, false);
+    StorageBackend& storage, const Manifest& manifest, const std::vector<DroppedSegment>& dropped,
+    const SetAside& set_aside) {
+  return remove_files(storage, manifest, dropped, false, set_aside);
 }
 
 inline Result<void> remove_in_the_way(StorageBackend& storage, Manifest& manifest,
-                                      std::uint64_t end_offset) {
+                                      std::uint64_t end_offset, const SetAside& set_aside) {
   std::vector<DroppedSegment> in_the_way;
   for (const DroppedSegment& one : manifest.dropped)
     if (one.base_offset >= end_offset) in_the_way.push_back(one);
   if (in_the_way.empty()) return {};
-  VARVE_TRY_ASSIGN(const auto gone, remove_files(storage, manifest, in_the_way, true));
+  VARVE_TRY_ASSIGN(const auto gone, remove_files(storage, manifest, in_the_way, true, set_aside));
   manifest.forget_dropped(gone);
   for (const DroppedSegment& left : manifest.dropped)
     if (left.base_offset >= end_offset && storage.stat(segment_name({left.base_offset})))
@@ -136,13 +143,14 @@ inline Error missing_is_damage(const Error& error, const std::string& name) {
 }
 
 inline Result<bool> take_name(StorageBackend& storage, const std::string& written_as, LogId log,
-                              const SegmentMeta& meta) {
+                              const SegmentMeta& meta, const std::function<void()>& vacate) {
   auto file = SegmentFile::open(storage, written_as, OpenMode::read, log, meta.id);
   if (!file) {
     if (is_missing(file.error()) || file.error() == Errc::corrupt) return false;
     return file.error();
   }
   file->reset();
+  if (vacate) vacate();
   VARVE_TRY(storage.rename(written_as, meta.name()));
   if (auto removed = storage.remove(index_name({meta.base_offset}));
       !removed && !is_missing(removed.error()))

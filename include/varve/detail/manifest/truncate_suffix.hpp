@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,21 +26,27 @@ namespace varve::inline v0::detail {
 // Blanks what stands after the end of the manifest's last segment, if that is unsealed, but for the
 // place of the next frame, and removes the files of all that it dropped after the log's end. Then
 // the manifest says that it is done, and is to be stored. Doing it again does no harm. The caller
-// holds the lock, and has made the name of the manifest that asks for this durable.
-Result<void> truncate_files(StorageBackend& storage, Manifest& manifest);
+// holds the lock, and has made the name of the manifest that asks for this durable. `old_end`: where
+// the last segment ended, if that is known. In a reused file only the bytes up to there are blanked.
+Result<void> truncate_files(StorageBackend& storage, Manifest& manifest,
+                            std::optional<Position> old_end = {});
 
 // The same, of a log that nobody has open, and stores the manifest.
 Result<void> finish_truncation(StorageBackend& storage, Manifest& manifest);
 
 // Makes all blank after the end of a segment but the place of the next frame. If the last frame is
 // damaged only that tells where it ends.
-inline Result<void> blank_after(const SegmentFile& segment, Position end, const FrameFields& next) {
+inline Result<void> blank_after(const SegmentFile& segment, Position end, const FrameFields& next,
+                                std::optional<Position> old_end = {}) {
   StorageFile& file = *segment.file;
   std::vector<std::byte> read(64u << 10);
   VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
+  const std::uint64_t until = old_end && segment.header.is_reused()
+                                  ? std::min(size, old_end->value + frame_header_bytes)
+                                  : size;
   // After a failed write-back it may hold what programs do not see any more.
   MediumSource medium(file, segment.name, size, read.size());
-  for (std::uint64_t at = end.value; at < size;) {
+  for (std::uint64_t at = end.value; at < until;) {
     VARVE_TRY_ASSIGN(const std::size_t got, file.read_at({at}, read));
     if (got == 0) break;
     VARVE_TRY_ASSIGN(const Bytes held, medium.at({at}, got));
@@ -53,7 +60,8 @@ inline Result<void> blank_after(const SegmentFile& segment, Position end, const 
   return file.sync();
 }
 
-inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest) {
+inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest,
+                                   std::optional<Position> old_end) {
   std::uint64_t end_offset = manifest.next_offset;
   if (!manifest.segments.empty() && !manifest.segments.back().sealed) {
     const SegmentMeta& last = manifest.segments.back();
@@ -62,7 +70,8 @@ inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest) 
     if (!file) return missing_is_damage(file.error(), last.name());
     VARVE_TRY(blank_after(
         **file, {last.end_position},
-        {last.end_offset, last.end_sequence, manifest.append_time_ms, manifest.epoch(), 0}));
+        {last.end_offset, last.end_sequence, manifest.append_time_ms, manifest.epoch(), 0},
+        old_end));
     (void)storage.remove(index_name({last.base_offset}));  // of what was there before
     end_offset = last.end_offset;
   }

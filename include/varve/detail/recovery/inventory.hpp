@@ -32,6 +32,7 @@ struct Inventory {
   std::vector<std::uint64_t> indexes{};  // of segments with these base offsets
   std::vector<std::uint64_t> unfinished_indexes{};
   std::vector<std::string> checkpoints{};  // names
+  std::vector<std::string> free_files{};   // names
   bool has_replica_state = false;
   std::vector<std::string> unknown{};
   std::vector<Damage> misplaced{};  // links, directories and the like under a name of varve's
@@ -120,6 +121,7 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
     if (const auto index = parse_offset_name(entry.name, index_new_suffix))
       inventory.unfinished_indexes.push_back(index->value);
     if (is_checkpoint_name(entry.name)) inventory.checkpoints.push_back(entry.name);
+    if (entry.name.ends_with(free_suffix)) inventory.free_files.push_back(entry.name);
     if (entry.name == replica_name) inventory.has_replica_state = true;
     if (segment) inventory.segments.push_back({segment->value, status.size});
     if (compacted) inventory.compacted.push_back({compacted->value, status.size});

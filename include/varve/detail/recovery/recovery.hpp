@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -234,13 +235,31 @@ inline Manifest settle(Survey& found, std::vector<const TailSegment*>& sealed, s
   return manifest;
 }
 
+// After a tail segment's frames and torn bytes. Only zeros follow, or the old bytes of a reused file.
+inline Position used_end(const TailSegment& segment) noexcept {
+  const std::uint64_t end =
+      std::max<std::uint64_t>(segment.meta.end_position, segment.scan.end.position.value);
+  return {std::min(end + segment.scan.bytes_after, segment.file_size)};
+}
+
+// Writes the disk's bytes before `end` again, because after a failed sync the cache has others.
+inline Result<void> blank_last_page(StorageFile& file, Position end) {
+  alignas(block_bytes) std::array<std::byte, 2 * block_bytes> pages{};
+  const Position begin{end.value / block_bytes * block_bytes};
+  VARVE_TRY_ASSIGN(const std::size_t size, file.read_medium(begin, pages));
+  std::fill(pages.begin() + static_cast<std::ptrdiff_t>(end - begin), pages.end(), std::byte{0});
+  return file.write_at(begin, Bytes(pages).first(size));
+}
+
 // Gives back the blank room after a segment's end, and writes its index: conveniences, so that
 // failing at them does not matter.
 inline void tidy(StorageBackend& storage, const LogId& log, const TailSegment& segment) {
-  if (!segment.scan.torn()) {
+  const bool is_reused = segment.file->header.is_reused();
+  if (!segment.scan.torn() || is_reused) {
     // Those who followed the dead writer still look at the place of the next frame.
-    const std::uint64_t size = whole_pages(segment.meta.end_position + frame_header_bytes);
+    const std::uint64_t size = whole_pages(used_end(segment).value + frame_header_bytes);
     if (size < segment.file_size) (void)segment.file->file->resize(size);
+    if (is_reused) (void)blank_last_page(*segment.file->file, used_end(segment));
   }
   (void)store_index(storage, *segment.index, {segment.meta.base_offset},
                     {log, segment.meta.id, segment.meta.end_position});
@@ -254,10 +273,13 @@ inline Result<void> store_recovered(StorageBackend& storage, const Manifest& man
     auto stored = store_manifest(storage, manifest);
     if (stored || stored.error() != Errc::no_space) return stored;
     for (const TailSegment& segment : tail) {
-      const std::uint64_t end = whole_pages(segment.meta.end_position + frame_header_bytes);
+      const std::uint64_t end = whole_pages(used_end(segment).value + frame_header_bytes);
       const bool blank_after =
           !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
-      if (blank_after && end < segment.file_size)
+      if (end >= segment.file_size) continue;
+      if (segment.file->header.is_reused())
+        (void)segment.file->file->erase({end}, {segment.file_size});
+      else if (blank_after)
         segment.file->file->release({end}, {segment.file_size});
     }
     return store_manifest(storage, manifest);
@@ -413,6 +435,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   }
   VARVE_TRY(check_manifest(storage, &*manifest, inventory));
   VARVE_TRY(check_replicator(storage, *manifest, options));
+  for (const std::string& name : inventory.free_files) (void)storage.remove(name);
   if (manifest->truncating) {
     VARVE_TRY(finish_truncation(storage, *manifest));
     VARVE_TRY_ASSIGN(inventory, take_inventory(storage));

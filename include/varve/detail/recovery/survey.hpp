@@ -265,6 +265,8 @@ class Surveyor {
       ScanOptions options;
       options.index = segment.index.get();
       options.live = !writing_;
+      options.has_writer =
+          !writing_ && segment.file->header.is_reused() && storage_.has_running_writer();
       options.adopt_sequence = !segment.listed;
       segment.meta.base_sequence = sequence;
       VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));

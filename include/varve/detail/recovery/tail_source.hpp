@@ -93,6 +93,8 @@ inline std::optional<SegmentScan> scan_last_frames(const SegmentFile& segment,
   // A large frame may begin far ahead of its end.
   for (std::uint64_t back = 64u << 10;; back *= 16) {
     SegmentState from;
+    if (segment.header.is_reused())
+      from.next_offset = parse_segment_name(segment.name).value_or(Offset{}).value;
     if (used > back + segment_header_bytes) from.position = {align_frame(used - back)};
     VisibleSource source(segment, read, used);
     auto scan = scan_segment(source, segment, used, from, {.trust_start = false});

@@ -59,8 +59,9 @@ struct SegmentScan {
   bool far_ended = false;
   std::uint64_t frames_after = 0;
   std::uint64_t records_after = 0;
-  std::uint64_t bytes_after = 0;  // up to the last one that is not zero
-  std::vector<Damage> broken{};   // between valid frames, with the offsets missing there
+  // Up to the last one that is not zero. In a reused file: as far as its own frames are known to reach.
+  std::uint64_t bytes_after = 0;
+  std::vector<Damage> broken{};  // between valid frames, with the offsets missing there
   std::optional<std::uint64_t> first_base_after{};  // base offset of the first valid frame there
 
   // Up to where the frames prove the log to have been durable: see durable_proof().
@@ -75,7 +76,8 @@ struct ScanOptions {
   // Sealed: where the segment ends; nothing after it counts.
   std::uint64_t stop = ~std::uint64_t{0};
   bool adopt_sequence = false;  // the first frame says what its sequence number is
-  bool live = false;  // a writer may be at work: look twice before calling anything broken
+  bool live = false;        // a writer may be at work: look twice before calling anything broken
+  bool has_writer = false;  // one is known to run, so an open frame is the end of a reused file
   GrowingIndex* index = nullptr;  // gets the frames of the unbroken run
   bool index_after = false;       // and those after it
   std::function<bool(const Frame&)>
@@ -183,10 +185,17 @@ class Scanner {
   // Whatever comes after the unbroken run: islands of valid frames, and what lies between.
   Result<void> look_beyond() {
     const Position from = walk_.state().position;
-    const Position blank_from = empty_tail_ ? from + frame_header_bytes : from;
-    VARVE_TRY_ASSIGN(const Position used, last_used(blank_from));
-    if (used <= blank_from) return {};
-    scan_.bytes_after = used - from;
+    const bool is_reused = file_.header.is_reused();
+    if (is_reused) {
+      if (options_.has_writer && (empty_tail_ || scan_.open_frame)) return {};
+      scan_.bytes_after = unfinished_bytes();
+    } else {
+      const Position blank_from = empty_tail_ ? from + frame_header_bytes : from;
+      VARVE_TRY_ASSIGN(const Position used, last_used(blank_from));
+      if (used <= blank_from) return {};
+      scan_.bytes_after = used - from;
+    }
+    const std::uint64_t least_offset = is_reused ? walk_.state().next_offset : 0;
 
     Position gap_begin = from;
     std::uint64_t expected = walk_.state().next_offset;
@@ -197,16 +206,31 @@ class Scanner {
     for (;;) {
       VARVE_TRY_ASSIGN(const auto found, walk_.frames().probe(next, limit_));
       if (!found) break;
+      // Among thousands of old headers, one may match its 32-bit checksum by chance.
+      if (found->header.base_offset < least_offset) {
+        next = found->position + frame_alignment;
+        continue;
+      }
       if (!scan_.first_base_after) scan_.first_base_after = found->header.base_offset;
       if (found->position > gap_begin || found->header.base_offset > expected)
         add_damage(gap_begin, found->position, expected, found->header.base_offset, scan_.what);
       VARVE_TRY(island(*found));
+      if (is_reused)
+        scan_.bytes_after =
+            std::max(walk_.state().position, found->position + frame_header_bytes) - from;
       if (stopped_) return {};
       gap_begin = next = walk_.state().position;
       expected = walk_.state().next_offset;
       if (!moved_) next = next + frame_alignment;
     }
     return {};
+  }
+
+  // In a reused file only the writer's open frame tells a proper end from an incomplete write.
+  std::uint64_t unfinished_bytes() const noexcept {
+    if (!bad_ || bad_->state == FrameState::blank || scan_.open_frame) return 0;
+    const Position end = bad_->header_valid ? bad_->end() : bad_->position + frame_header_bytes;
+    return std::min(end, limit_) - bad_->position;
   }
 
   // Walks on from a frame that was found after damage.

@@ -4,12 +4,15 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <bit>
+#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <utility>
 
+#include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/store/format.hpp"
@@ -28,7 +31,24 @@ inline constexpr std::uint64_t large_page_bytes = 2u << 20;  // a processor also
 struct PageShape {
   std::uint64_t page_bytes = small_page_bytes;
   std::uint64_t step_bytes = 128u << 10;  // prepared at once; a multiple of `page_bytes`
+  bool keeps_old_pages = false;           // those of a reused file will do, whatever their size
 };
+
+// The start of a reused file, which holds the records of a dropped segment.
+struct OldBytes {
+  std::uint64_t bytes = 0;
+  std::int64_t dropped_ms = 0;
+};
+
+// Space is freed in steps of this size. Steps of 1 MiB already stall syncs.
+inline constexpr std::uint64_t free_step_bytes = 256u << 10;
+
+// Schedules the step after one that started at `begin`, so that freeing takes at most a quarter of
+// the time. A file system with a journal does the work later, which is why there is a minimum.
+inline void pause_freeing(Deadline& next, std::chrono::steady_clock::time_point begin) {
+  const auto end = std::chrono::steady_clock::now();
+  be_called_at(next, std::max(end + 3 * (end - begin), end + std::chrono::milliseconds(1)));
+}
 
 // Any thread.
 class SegmentSpace {
@@ -50,8 +70,15 @@ class SegmentSpace {
   }
 
   // Prepares one step of what reserve_first() reserved.
-  Result<void> make_first_ready(std::uint64_t reserved, const PageShape& shape) {
+  Result<void> make_first_ready(std::uint64_t reserved, const PageShape& shape,
+                                const OldBytes& old = {}) {
     const std::lock_guard lock(mutex_);
+    old_end_ = old.bytes;
+    dropped_ms_ = old.dropped_ms;
+    has_old_pages_ = old.bytes != 0 && shape.keeps_old_pages;
+    if (has_old_pages_) note_large(0, old.bytes);
+    // A small store would dirty all of a large page.
+    if (old.bytes != 0 && !has_old_pages_) file_.file->drop_cache();
     reserved_ = reserved;
     has_first_room_ = reserved >= first_bytes(capacity(), reserve_bytes_);
     return prepare_to(std::min(reserved, shape.step_bytes), shape);
@@ -81,17 +108,43 @@ class SegmentSpace {
   Result<void> claim(std::uint64_t end) {
     const std::lock_guard lock(mutex_);
     VARVE_TRY(reserve_to(end));
+    // A write to a part of a page would read its old bytes from the disk.
+    const std::uint64_t last_page = (end - frame_end_bytes) / small_page_bytes * small_page_bytes;
+    if (end > ready() && last_page < old_end_) {
+      end = std::min(whole_pages(end), reserved_);
+      VARVE_TRY(file_.file->write_zeros({std::max(ready(), last_page)}, {end}));
+    }
     if (end > ready_.load(std::memory_order_relaxed)) ready_.store(end, std::memory_order_release);
     return {};
   }
 
   // Gives back what was made ready after `end`, where nothing will be stored any more.
   void release_after(Position end) {
-    constexpr std::uint64_t least = 64u << 10;
     const std::lock_guard lock(mutex_);
-    if (reserved_ > end.value + least) file_.file->release(end, {reserved_});
+    if (reserved_ > end.value + small_rest_bytes) file_.file->release(end, {reserved_});
     reserved_ = capacity();  // whoever was about to get more ready need not
     ready_.store(capacity());
+  }
+
+  // What may be left of a dropped segment. The bytes are 0 once that was erased.
+  OldBytes old() const noexcept { return {old_end_.load(), dropped_ms_}; }
+
+  // Erases one step of the old bytes that are not ready for stores. Returns false if none is left.
+  Result<bool> erase_step() {
+    const std::lock_guard lock(mutex_);
+    return erase_step_above(ready());
+  }
+
+  // Erases the old bytes after `end`, where nothing is stored meanwhile. `is_final`: nor later.
+  Result<void> erase_after(Position end, bool is_final) {
+    const std::lock_guard lock(mutex_);
+    // A small rest keeps its blocks, for the next segment in this file.
+    for (bool more = old_end_ > end.value + small_rest_bytes; more;) {
+      VARVE_TRY_ASSIGN(more, erase_step_above(is_final ? end.value : ready()));
+    }
+    if (end.value < old_end_) VARVE_TRY(file_.file->write_zeros(end, {old_end_}));
+    old_end_ = 0;
+    return {};
   }
 
   // Goes on with what another has of the same file. That one has nothing left to do: else a thread
@@ -102,12 +155,19 @@ class SegmentSpace {
     ready_.store(other.ready_.exchange(capacity()));
     large_from_.store(other.large_from_.load());
     large_until_.store(other.large_until_.load());
+    old_end_ = other.old_end_.exchange(0);
+    dropped_ms_ = other.dropped_ms_;
+    has_old_pages_ = other.has_old_pages_;
   }
 
  private:
   static constexpr std::uint64_t step_bytes_min = 1u << 20;
   static constexpr std::uint64_t step_bytes_max = 16u << 20;
   static constexpr std::uint64_t least_bytes = 16u << 10;
+  static constexpr std::uint64_t small_rest_bytes = 64u << 10;
+  // What a claim has after its body: padding, the next header and the segment's last frame.
+  static constexpr std::uint64_t frame_end_bytes =
+      frame_alignment + frame_header_bytes + end_frame_bytes;
 
   std::uint64_t capacity() const noexcept { return file_.header.capacity; }
 
@@ -147,8 +207,12 @@ class SegmentSpace {
   Result<void> prepare_to(std::uint64_t end, const PageShape& shape) {
     const std::uint64_t begin = ready_.load(std::memory_order_relaxed);
     if (end <= begin) return {};
-    // Page faults make only small pages. Nothing was stored here yet, so zeros may be written.
-    if (shape.page_bytes > small_page_bytes) VARVE_TRY(write_pages(begin, end, shape.page_bytes));
+    // Page faults make only small pages, and would read old bytes from the disk. Nothing was stored
+    // here yet, so zeros may be written.
+    const bool has_pages =
+        has_old_pages_ && end <= old_end_ && is_cached(begin) && is_cached(end - 1);
+    if (!has_pages && (shape.page_bytes > small_page_bytes || begin < old_end_))
+      VARVE_TRY(write_pages(begin, end, shape.page_bytes));
     VARVE_TRY(file_.mapping->populate({begin}, {end}));
     if (shape.page_bytes == large_page_bytes) note_large(begin, end);
     ready_.store(end, std::memory_order_release);
@@ -167,16 +231,35 @@ class SegmentSpace {
     return {};
   }
 
+  bool is_cached(std::uint64_t position) const {
+    alignas(small_page_bytes) std::array<std::byte, small_page_bytes> page{};
+    return file_.file->read_cached({position / page.size() * page.size()}, page).value_or(0) != 0;
+  }
+
+  Result<bool> erase_step_above(std::uint64_t floor) {
+    if (whole_pages(floor) >= old_end_) return false;
+    const std::uint64_t end = std::max(old_end_.load(), reserved_);
+    const std::uint64_t begin = std::max(whole_pages(floor), end - std::min(end, free_step_bytes));
+    reserved_ = std::min(reserved_, begin);
+    VARVE_TRY(file_.file->erase({begin}, {end}));
+    old_end_ = std::min(old_end_.load(), begin);
+    return true;
+  }
+
   void note_large(std::uint64_t begin, std::uint64_t end) noexcept {
     if (begin > large_until_.load(std::memory_order_relaxed))
       large_from_.store(round_up(begin, large_page_bytes), std::memory_order_relaxed);
-    large_until_.store(end, std::memory_order_relaxed);
+    if (end > large_until_.load(std::memory_order_relaxed))
+      large_until_.store(end, std::memory_order_relaxed);
   }
 
   const SegmentFile& file_;
   const std::uint32_t reserve_bytes_;
   bool has_first_room_ = false;  // set before other threads know the segment
+  bool has_old_pages_ = false;   // likewise
+  std::int64_t dropped_ms_ = 0;  // likewise
   std::mutex mutex_;
+  std::atomic<std::uint64_t> old_end_{0};
   std::uint64_t reserved_ = 0;  // up to where there surely is room
   std::atomic<std::uint64_t> ready_;
   std::atomic<std::uint64_t> large_from_{0};  // where the last run of large pages begins

@@ -33,16 +33,19 @@ enum class BodyPath : std::uint8_t {
 class SegmentWriter {
  public:
   // Makes the file of a segment to come: header block written and durable, room for the first bytes
-  // reserved, mapped, populated. Nothing of it counts until it is given its name.
+  // reserved, mapped, populated. Nothing of it counts until it is given its name. If `old` has
+  // bytes, the file exists and begins with them.
   static Result<std::shared_ptr<SegmentWriter>> prepare(StorageBackend& storage,
                                                         const SegmentHeader& header,
                                                         std::uint32_t index_interval,
                                                         std::uint32_t reserve_bytes = 0,
-                                                        const PageShape& first_pages = {}) {
+                                                        const PageShape& first_pages = {},
+                                                        const OldBytes& old = {}) {
     auto file = std::make_shared<SegmentFile>();
     file->name = spare_name;
     file->header = header;
-    VARVE_TRY_ASSIGN(file->file, storage.open(spare_name, OpenMode::create));
+    VARVE_TRY_ASSIGN(file->file,
+                     storage.open(spare_name, old.bytes != 0 ? OpenMode::write : OpenMode::create));
     VARVE_TRY_ASSIGN(const std::uint64_t reserved,
                      SegmentSpace::reserve_first(*file, reserve_bytes));
     std::array<std::byte, segment_header_bytes> block{};
@@ -52,7 +55,7 @@ class SegmentWriter {
     auto writer = std::shared_ptr<SegmentWriter>(
         new SegmentWriter(file, {segment_header_bytes},
                           std::make_shared<GrowingIndex>(index_interval), reserve_bytes));
-    VARVE_TRY(writer->space_.make_first_ready(reserved, first_pages));
+    VARVE_TRY(writer->space_.make_first_ready(reserved, first_pages, old));
     // With the zeros of the populated pages, so that the first flush of records has only those to
     // write.
     VARVE_TRY(file->file->sync());
@@ -128,8 +131,15 @@ class SegmentWriter {
   // Whether the end of the segment is in a large page.
   bool ends_in_large_page() const noexcept { return space_.is_large(position()); }
 
+  // Erases what a reused file has after the log's end. `is_final`: no more appends will come.
+  Result<void> erase_old(bool is_final) {
+    const std::uint64_t open_bytes = is_ended_ ? 0 : frame_header_bytes + store_.open_bytes();
+    return space_.erase_after(position() + open_bytes, is_final);
+  }
+
   // Gives back what was made ready and is not needed: there is a successor by now.
   void release_rest() {
+    (void)erase_old(/*is_final=*/true);  // nothing reads them
     space_.release_after({whole_pages(position().value + frame_header_bytes)});
   }
 
@@ -144,6 +154,7 @@ class SegmentWriter {
   // Ends it: the last frame. The open frame must be empty.
   void end(const FrameFields& fields, std::uint32_t sync_lag) noexcept {
     write_control(fields, encode_end(), sync_lag);
+    is_ended_ = true;
   }
 
   // Opens the next frame, as every other member here wants it.
@@ -312,6 +323,7 @@ class SegmentWriter {
   std::uint64_t next_offset_ = 0;
   std::uint64_t next_sequence_ = 0;
   std::uint64_t takes_bytes_ = 0;  // the greatest body that the open frame may get without any ado
+  bool is_ended_ = false;
   std::int64_t newest_before_frame_ = no_time;
   std::atomic<std::int64_t> newest_ms_{no_time};
   std::atomic<std::uint64_t> frames_end_;

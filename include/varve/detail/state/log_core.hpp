@@ -23,6 +23,7 @@
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
+#include "varve/detail/state/free_files.hpp"
 #include "varve/detail/state/log_clock.hpp"
 #include "varve/detail/state/positions.hpp"
 #include "varve/detail/state/room.hpp"
@@ -80,6 +81,7 @@ struct LogCore {
   CurrentVersion current{
       marks, options.log_bytes_max != 0 && options.access == Access::read_write ? &room : nullptr};
   SegmentCache segments;
+  FreeFiles free_files{*storage, log, options, current};
   Pins pins;
   Truncations& truncations = current.truncations();
   CurrentCheckpoint checkpoint{current};

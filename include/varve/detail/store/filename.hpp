@@ -33,6 +33,7 @@ inline constexpr std::string_view index_new_suffix = ".idx.new";
 inline constexpr std::string_view salvaged_mark = ".salvaged-";
 inline constexpr std::string_view salvage_new_suffix = ".log.new";
 inline constexpr std::string_view compact_suffix = ".compact";
+inline constexpr std::string_view free_suffix = ".free";
 inline constexpr std::string_view checkpoint_suffix = ".checkpoint";
 inline constexpr std::size_t base_offset_digits = 20;
 
@@ -53,6 +54,10 @@ inline std::string compact_name(Offset base_offset) {
   return offset_name(base_offset, compact_suffix);
 }
 inline std::string index_name(Offset base_offset) { return offset_name(base_offset, index_suffix); }
+// The file of a dropped segment, until it is reused or freed. Ids are unique without their top bit.
+inline std::string free_name(std::uint64_t segment_id) {
+  return offset_name({segment_id % (std::uint64_t{1} << 63)}, free_suffix);
+}
 
 // The base offset in a name of 20 digits and that suffix, or nullopt.
 inline std::optional<Offset> parse_offset_name(std::string_view name, std::string_view suffix) {
@@ -113,7 +118,8 @@ inline bool is_varve_name(std::string_view name) {
          parse_offset_name(name, compact_suffix) || is_checkpoint_name(name) ||
          name == readers_name || parse_offset_name(name, reader_pin_suffix) ||
          parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name) ||
-         name == manifest_spare_name || parse_offset_name(name, reader_pin_spare_suffix);
+         name == manifest_spare_name || parse_offset_name(name, reader_pin_spare_suffix) ||
+         parse_offset_name(name, free_suffix);
 }
 
 }  // namespace varve::inline v0::detail

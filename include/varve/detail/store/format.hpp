@@ -61,12 +61,21 @@ struct LogId {
 //
 // Written and synced before the file gets a segment's name, so a named segment has a valid one.
 
+// The low 24 bits of a reused file's salt: version 1, then "RE". A field of its own would keep
+// readers of format 1 from reading the sealed segment, which is like any other.
+inline constexpr std::uint64_t reused_salt = 0x455201;
+inline constexpr std::uint64_t reused_salt_mask = 0xFFFFFF;
+
 struct SegmentHeader {
   LogId log{};
   std::uint64_t id = 0;
   std::uint64_t salt = 0;
   std::int64_t created_ms = 0;
   std::uint32_t capacity = 0;
+
+  // Whether bytes of an earlier segment may follow the last frame.
+  bool is_reused() const noexcept { return (salt & reused_salt_mask) == reused_salt; }
+  void mark_reused() noexcept { salt = (salt & ~reused_salt_mask) | reused_salt; }
 };
 
 inline constexpr std::size_t segment_check_at = segment_header_bytes - 8;

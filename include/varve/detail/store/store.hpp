@@ -87,8 +87,8 @@ inline void put_frame(std::vector<std::byte>& buffer, const FrameFields& fields,
 // Appends frames into a mapped file. One thread at a time; readers may follow along.
 //
 // There is always an open frame at the end, as long as a header fits: records are added to it one
-// append at a time, and sealing it starts the next one. Space is never reused, so what lies after
-// the end is zero.
+// append at a time, and sealing it starts the next one. It assumes nothing about the bytes after
+// the end.
 class Store {
  public:
   // Continues at `end` in the mapping at `base`. The caller sees to it that there is room.
@@ -208,6 +208,8 @@ class Store {
   // Makes a sealed frame of what stands at position_. The order of the stores leaves something
   // valid after wherever the process dies: FrameReader::look_at_open() takes either form.
   void finish(BodySum body, std::uint32_t count, std::uint32_t sync_lag) noexcept {
+    std::fill_n(at(position_) + frame_header_bytes + body.bytes,
+                align_frame(body.bytes) - body.bytes, std::byte{0});
     seal_header(header_, body, count, sync_lag, salt_, position_);
     store_header();
     position_ = position_ + frame_header_bytes + align_frame(header_.body_bytes);

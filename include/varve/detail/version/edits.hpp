@@ -94,9 +94,10 @@ inline VersionEdit seal_all_edit(const LogVersion& version, const PausedEnd& pau
 }
 
 // Removes the records from `new_end` on, and begins a new epoch. If that offset is inside a
-// segment, `copy` is a new file with the records of that segment below it.
+// segment, `kept` has the records of that segment below it: that segment with an earlier end, a new
+// file, or both in that order.
 inline VersionEdit truncate_edit(const LogVersion& version, const PausedEnd& paused,
-                                 std::uint64_t new_end, const std::optional<SegmentMeta>& copy) {
+                                 std::uint64_t new_end, std::vector<SegmentMeta> kept) {
   const std::vector<SegmentMeta> all = paused.all_segments(version);
   const auto whole = std::count_if(all.begin(), all.end(), [&](const SegmentMeta& one) {
     return one.end_offset <= new_end && new_end != version.facts->start_offset;
@@ -104,11 +105,11 @@ inline VersionEdit truncate_edit(const LogVersion& version, const PausedEnd& pau
   VersionEdit edit = keep_segments_edit(version, paused, static_cast<std::size_t>(whole));
   edit.end->next_offset = new_end;
   edit.epoch = paused.epoch + 1;
-  if (copy) {
-    edit.replaced = {edit.removed.front()};
+  if (!kept.empty()) {
+    if (kept.front().id != edit.removed.front().id) edit.replaced = {edit.removed.front()};
     edit.removed.erase(edit.removed.begin());
-    edit.added = {*copy};
-    edit.end = end_after(*copy, paused.end.append_time_ms);
+    edit.end = end_after(kept.back(), paused.end.append_time_ms);
+    edit.added = std::move(kept);
   }
   return edit;
 }
@@ -134,6 +135,7 @@ inline VersionEdit cut_edit(const LogVersion& version, const PausedEnd& paused,
   edit.replaced.assign(before + 1, all.end());  // their records were never committed
   edit.removed.clear();
   edit.end = end_after(last.meta, last.end.append_time_ms);
+  last.old_end = {before->end_position};
   edit.reopened = std::move(last);
   edit.cuts_files = true;
   return edit;

@@ -35,11 +35,13 @@ struct ReopenedSegment {
   SegmentState end{};
   std::shared_ptr<GrowingIndex> index{};
   std::shared_ptr<SegmentWriter> writer{};  // null unless it is the active segment
+  std::optional<Position> old_end{};
 };
 
 struct VersionEdit : FactsEdit {
   std::vector<RolledSegment> sealed{};  // the oldest rolled ones, and perhaps the active one
-  std::vector<SegmentMeta> added{};     // complete files, written by compaction or received
+  // Complete files, written by compaction or received. One with a listed id shortens that segment.
+  std::vector<SegmentMeta> added{};
   // Both kinds are dropped. Observers hear only of the removed ones.
   std::vector<SegmentMeta> removed{};
   std::vector<SegmentMeta> replaced{};
@@ -124,8 +126,8 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
 // The reopened segment is not in the result yet, because it needs a writer.
 inline SegmentList apply_segments(const SegmentList& list, const VersionEdit& edit) {
   std::vector<std::uint64_t> gone;
-  for (const auto* dropped : {&edit.removed, &edit.replaced})
-    for (const SegmentMeta& one : *dropped) gone.push_back(one.id);
+  for (const auto* changed : {&edit.removed, &edit.replaced, &edit.added})
+    for (const SegmentMeta& one : *changed) gone.push_back(one.id);
   if (edit.reopened) gone.push_back(edit.reopened->meta.id);
   std::sort(gone.begin(), gone.end());
 

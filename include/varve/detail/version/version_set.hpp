@@ -99,7 +99,7 @@ class VersionSet {
   // Deletes the files of dropped segments. One that cannot be deleted stays in the manifest for a
   // later attempt. Only a failed sync is an error, and fails the log.
   Result<void> remove_files(const std::vector<DroppedSegment>& dropped) {
-    const auto removed = remove_dropped(*core.storage, current()->manifest(), dropped);
+    const auto removed = remove_dropped(*core.storage, current()->manifest(), dropped, set_aside());
     if (!removed) {
       core.fail(removed.error());
       return removed.error();
@@ -110,8 +110,16 @@ class VersionSet {
     return {};
   }
 
+  // Passes files to FreeFiles. Call forget_dropped() once their names are durably gone.
+  SetAside set_aside() const {
+    return [this](std::uint64_t id, const std::string& name) {
+      return core.free_files.set_aside(id, name);
+    };
+  }
+
   // Leaves segments whose files are gone out of the next manifest.
   void forget_dropped(const std::vector<DroppedSegment>& gone) {
+    for (const DroppedSegment& one : gone) core.free_files.confirm(one.id);
     const MutexLock lock(locks.manifest);
     auto facts = std::make_shared<ManifestFacts>(*core.current.facts());
     facts->forget_dropped(gone);
@@ -231,7 +239,8 @@ class VersionSet {
                             Changes& changes) VARVE_REQUIRES(locks.manifest) {
     return complete([&]() -> Result<void> {
       locks.manifest.assume_held();
-      VARVE_TRY(truncate_files(*core.storage, manifest));
+      VARVE_TRY(truncate_files(*core.storage, manifest,
+                               edit.reopened ? edit.reopened->old_end : std::nullopt));
       VARVE_TRY(store(manifest, /*may_reclaim=*/true, /*frees_space=*/true));
       if (!edit.reopened) return {};
       VARVE_TRY_ASSIGN(changes.reopened, reopen(*edit.reopened));
@@ -254,6 +263,9 @@ class VersionSet {
     core.counters.removed.fetch_add(edit.removed.size(), std::memory_order_relaxed);
     if (edit.start || edit.moves_end) drop_count_.fetch_add(1);
     if (edit.start && !edit.moves_end) core.segments.forget_below(*edit.start);
+    if (edit.start)
+      for (const SegmentMeta& one : edit.removed) core.free_files.note_trimmed(one);
+    core.segments.forget(edit.added);  // a shortened one is mapped up to its old end
     core.segments.forget(edit.removed);
     core.segments.forget(edit.replaced);
     if (edit.reopened) core.segments.forget({edit.reopened->meta});

@@ -1,0 +1,91 @@
+// Log::truncate_suffix leaves the whole frames of a large segment in their file.
+#include "support/reusing_log.hpp"
+#include "varve/inspect.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::test {
+namespace {
+
+// A log with the default options and one segment of 2 MB.
+struct LargeSegment {
+  LargeSegment() {
+    for (int i = 0; i < 2000; ++i) REQUIRE(append_text(log, value_at(i)));
+  }
+  static std::string value_at(int i) { return std::to_string(i) + std::string(1000, 'x'); }
+
+  std::shared_ptr<StorageBackend> storage = make_memory_storage();
+  Log log = open_log(storage, {.background = Background::manual});
+};
+
+TEST_CASE("truncate_suffix: at most the frame with the new end is copied", "[log][truncate]") {
+  LargeSegment large;
+  Log& log = large.log;
+  if (GENERATE(false, true)) REQUIRE(log.roll());
+  const std::string first = log.segments().front().file;
+  const std::uint64_t id = header_of(copy_files(*large.storage).at(first)).id;
+  const int end = GENERATE(1500, 1501, 1502, 1999);
+  const std::vector<std::string> kept = read_values(log, {}, {.until = Offset{0} + unsigned(end)});
+  REQUIRE(log.truncate_suffix(Offset{0} + unsigned(end)));
+
+  CHECK(header_of(copy_files(*large.storage).at(first)).id == id);
+  const std::vector<SegmentInfo> segments = log.segments();
+  REQUIRE(segments.size() <= 2);
+  if (segments.size() == 2) CHECK(segments.back().bytes < 3 * 4096);
+  CHECK(read_values(log, {}) == kept);
+  REQUIRE(append_text(log, "next", {}));
+  const auto killed = memory_with(copy_files(*large.storage));
+  CHECK(verify(*killed).value().intact());
+  CHECK(read_values(open_log(killed, {}), Offset{0} + unsigned(end - 1)) ==
+        std::vector<std::string>{kept.back(), "next"});
+}
+
+TEST_CASE("truncate_suffix: the rest of the file is freed once it is unused", "[log][truncate]") {
+  LargeSegment large;
+  Log& log = large.log;
+  std::optional<Reader> reader = log.reader({1999});
+  const RecordView view = *reader->next().value();
+  REQUIRE(log.truncate_suffix({1500}));
+  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
+  CHECK(text(*view.value) == LargeSegment::value_at(1999));
+
+  reader.reset();
+  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
+  const SegmentInfo shortened = log.segments().front();
+  CHECK(large.storage->stat(shortened.file).value().size == shortened.bytes);
+  CHECK(read_values(log, {}).size() == 1500);
+}
+
+TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log][truncate]") {
+  LargeSegment large;
+  Log& log = large.log;
+  REQUIRE(log.roll());
+  REQUIRE(append_text(log, "last"));
+  const auto copy = make_memory_storage();
+  REQUIRE(log.snapshot(*copy).value().shared == 1);
+  REQUIRE(log.truncate_suffix({1500}));
+  REQUIRE(log.close());
+  CHECK(read_values(open_log(copy, {}), {}).size() == 2001);
+}
+
+TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log][truncate]") {
+  LargeSegment large;
+  const Offset end{GENERATE(1500U, 1501U)};
+  REQUIRE(large.log.truncate_suffix(end));
+  REQUIRE(append_text(large.log, "next", {}));
+  Files files = copy_files(*large.storage);
+  files.erase("MANIFEST");
+  const auto damaged = memory_with(files);
+  REQUIRE(salvage(*damaged));
+  CHECK(read_values(open_log(damaged, {}), {}) == read_values(large.log, {}));
+}
+
+TEST_CASE("truncate_suffix: without reuse, the removed records leave at once", "[log][truncate]") {
+  LargeSegment large;
+  REQUIRE(large.log.close());
+  Log log = open_log(large.storage, {.reuse_segments = false});
+  REQUIRE(log.truncate_suffix({1500}));
+  CHECK_FALSE(any_file_holds(*large.storage, LargeSegment::value_at(1999)));
+}
+
+}  // namespace
+}  // namespace varve::test
