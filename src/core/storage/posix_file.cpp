@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <bit>
 #include <limits>
 #include <utility>
@@ -109,8 +110,10 @@ class FileMapping final : public StorageMapping {
         (static_cast<std::size_t>(end.value) + page_bytes - 1) / page_bytes * page_bytes;
     const bool writable = mode_ == MapMode::read_write;
     // Reading ahead makes pages of growing sizes, and a sync would write all of each.
-    if (writable && first < read_ahead_end_)
-      (void)::madvise(data() + first, last - first, MADV_RANDOM);
+    if (const std::size_t advised = read_ahead_end_; writable && first < advised) {
+      (void)::madvise(data() + first, std::min(advised, size()) - first, MADV_RANDOM);
+      read_ahead_end_ = first;
+    }
     const bool populated =
         retry([&] { return platform::populate(data() + first, last - first, writable); }) == 0;
     if (!populated && errno == EFAULT) return no_bytes();
@@ -150,7 +153,7 @@ class FileMapping final : public StorageMapping {
   MapMode mode_;
   std::string path_;
   std::shared_ptr<const Directory> directory_;  // null for a read-only mapping
-  std::size_t read_ahead_end_;  // of a mapping to write: where the advice of map() begins
+  std::atomic<std::size_t> read_ahead_end_;  // of a mapping to write: where MADV_RANDOM begins
 };
 
 }  // namespace
