@@ -71,8 +71,7 @@ class WritePolicy {
     if (journaled || is_rarely_synced(end)) return write_once(expected, 0);
     if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
       return stream(std::max(4 * overdue, sync_bytes_ / 4));
-    if (expected < small_sync_bytes)
-      return is_reused ? write_once(expected, 0) : overwrite(expected);
+    if (expected < small_sync_bytes) return is_reused ? reuse(expected) : overwrite(expected);
     // Appends go on during the syncs of a SyncPolicy, so their speed is worth some zeros.
     const std::uint64_t usual =
         has_sync_policy_ ? std::max(sync_bytes_ / 2, step_bytes) : sync_bytes_ / 16;
@@ -126,6 +125,14 @@ class WritePolicy {
             .written_bytes_min = written_bytes_min(page_bytes),
             .ahead_bytes_min = ahead * 3 / 4,
             .ahead_bytes = ahead};
+  }
+
+  // Zeros only stand in for the old pages. A few at once save system calls.
+  WritePlan reuse(std::uint64_t sync_bytes) const noexcept {
+    WritePlan plan = write_once(sync_bytes, 0);
+    const std::uint64_t step = std::min(std::bit_floor(segment_bytes_ / 64), 4 * small_page_bytes);
+    plan.pages.step_bytes = std::max(plan.pages.page_bytes, step);
+    return plan;
   }
 
   // Less than a step ahead is not worth waking the background.
