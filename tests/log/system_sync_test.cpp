@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <mutex>
+#include <string>
 #include <vector>
 
 #include "support/catch.hpp"
@@ -83,16 +84,19 @@ TEST_CASE("system sync: an append waits for its bytes and for the name of their 
   CHECK(was_synced(segment));
 }
 
-TEST_CASE("system sync: with ext4's fast_commit, a file's sync forces a full commit",
+TEST_CASE("system sync: where ext4 may have fast_commit, a file's sync forces a full commit",
           "[log][linux]") {
   const TempDir directory;
   const bool fast_commit = GENERATE(true, false);
   const bool old_kernel = GENERATE(true, false);
-  CAPTURE(fast_commit, old_kernel);
+  const std::string hidden = GENERATE(as<std::string>{}, "", "/sys", "/proc/fs");  // as in a hardened service
+  if (!old_kernel && !hidden.empty()) return;
+  CAPTURE(fast_commit, old_kernel, hidden);
   test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
     const test::Ext4 disk(directory.path() / "image", directory.path() / "mount");
     if (!test::leave_mounts() ||
         !disk.make("16M", fast_commit ? "-O fast_commit" : "-O ^fast_commit") || !disk.mount() ||
+        (!hidden.empty() && !test::mount_tmpfs(hidden, "")) ||
         (old_kernel && !test::refuse_call(SYS_ioctl, ENOTTY)))
       return test::cannot_mount;
     const auto storage = open_file_storage(disk.path(), false).value();
@@ -100,7 +104,7 @@ TEST_CASE("system sync: with ext4's fast_commit, a file's sync forces a full com
     for (std::uint64_t block = 0; block < 3; ++block) {
       forget_synced();
       if (!file->write_at({block * 4096}, bytes("new")) || !file->sync()) return 1;
-      if (was_synced(disk.path()) != fast_commit) return 2;
+      if (was_synced(disk.path()) != (fast_commit || !hidden.empty())) return 2;
     }
     return 0;
   });

@@ -50,23 +50,30 @@ std::optional<bool> has_fast_commit_feature(int fd) noexcept {
   return (parameters[compatible_features] & fast_commit) != 0;
 }
 
-// The file system's statistics of fast commits are all zero without that feature.
-bool has_counted_fast_commits(int fd) noexcept {
+// The file system's statistics of fast commits are all zero without that feature. A service's
+// sandbox may hide them.
+std::optional<bool> has_counted_fast_commits(int fd) noexcept {
   struct stat status {};
-  if (::fstat(fd, &status) != 0) return false;
+  if (::fstat(fd, &status) != 0) return std::nullopt;
   std::array<char, 128> path{};
   std::array<char, 1024> text{};
   (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
                       minor(status.st_dev));
-  if (::readlink(path.data(), text.data(), text.size() - 1) <= 0) return false;
+  if (::readlink(path.data(), text.data(), text.size() - 1) <= 0) return std::nullopt;
   const char* const device = std::strrchr(text.data(), '/');
-  if (device == nullptr) return false;
+  if (device == nullptr) return std::nullopt;
   (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4%.64s/fc_info", device);
   const int file = ::open(path.data(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return false;
+  if (file < 0) {
+    if (errno != ENOENT) return std::nullopt;
+    // Linux before 5.10 has neither the feature nor that file, but it has the one beside it.
+    (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4%.64s/options", device);
+    return ::stat(path.data(), &status) == 0 ? std::optional(false) : std::nullopt;
+  }
   const ssize_t size = ::read(file, text.data(), text.size());
   ::close(file);
-  const std::string_view counts(text.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  if (size <= 0) return std::nullopt;
+  const std::string_view counts(text.data(), static_cast<std::size_t>(size));
   return counts.find_first_of("123456789") != std::string_view::npos;
 }
 
@@ -194,13 +201,13 @@ bool is_copy_on_write(int fd) noexcept {
   return type == btrfs || type == zfs || type == bcachefs;
 }
 
-bool has_fast_commit(int fd) noexcept {
+std::optional<bool> has_fast_commit(int fd) noexcept {
   constexpr std::uint32_t ext4 = 0xEF53;
   struct statfs status {};
-  if (::fstatfs(fd, &status) != 0 || static_cast<std::uint32_t>(status.f_type) != ext4)
-    return false;
+  if (::fstatfs(fd, &status) != 0) return std::nullopt;
+  if (static_cast<std::uint32_t>(status.f_type) != ext4) return false;
   const std::optional<bool> feature = has_fast_commit_feature(fd);
-  return feature ? *feature : has_counted_fast_commits(fd);
+  return feature ? feature : has_counted_fast_commits(fd);
 }
 
 std::chrono::nanoseconds change_time(const struct stat& status) noexcept {

@@ -78,9 +78,9 @@ ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
 
 bool is_copy_on_write(int fd) noexcept;
 
-// Whether the file system is known to be ext4 with fast_commit. Before Linux 6.18 that shows only once
-// a sync has had to commit metadata.
-bool has_fast_commit(int fd) noexcept;
+// Whether the file system is ext4 with fast_commit, or nullopt if it may be and the process cannot
+// find out. Before Linux 6.18 the feature shows only once a sync has had to commit metadata.
+std::optional<bool> has_fast_commit(int fd) noexcept;
 
 std::chrono::nanoseconds change_time(const struct stat& status) noexcept;
 

@@ -168,7 +168,7 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
   return 0;
 }
 
-bool has_fast_commit(int /*fd*/) noexcept { return false; }
+std::optional<bool> has_fast_commit(int /*fd*/) noexcept { return false; }
 
 bool is_copy_on_write([[maybe_unused]] int fd) noexcept {
 #ifdef __APPLE__

@@ -165,11 +165,15 @@ Result<void> PosixFile::force_full_commit() const {
   if (!directory.has_fast_commit) {
     // Older kernels may reveal it late, so this asks again, less and less often.
     // A sync is counted last, so that those beside it do not skip the question.
-    if (!std::has_single_bit(directory.file_syncs + 1) || !platform::has_fast_commit(fd_.get())) {
+    const std::optional<bool> found = std::has_single_bit(directory.file_syncs + 1)
+                                          ? platform::has_fast_commit(fd_.get())
+                                          : std::optional(false);
+    if (found == false) {
       ++directory.file_syncs;
       return {};
     }
-    directory.has_fast_commit = true;
+    // In doubt, this sync takes the safe way, and the next one asks again.
+    if (found == true) directory.has_fast_commit = true;
   }
   if (retry([&] { return platform::sync_directory(directory.fd.get()); }) != 0)
     return failure(path_, "sync");
