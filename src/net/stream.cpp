@@ -346,7 +346,7 @@ void Stream::write_lent(const auto& completed) {
                            buffers.back().size() == message.parts.back().size();
   const bool is_last_byte = reaches_end && asio::buffer_size(buffers) == 1;
   if (is_last_byte && Clock::now() >= message.recheck_at) recall(message);
-  if (tls_ || !message.loan->is_current() || !is_resident(buffers)) recall(message);
+  if (tls_ || !message.loan->is_current() || !is_resident(socket_, buffers)) recall(message);
   awaits_copy_ = message.recalled;
   if (awaits_copy_) return;
   if (reaches_end && !is_last_byte)

@@ -134,7 +134,7 @@ TEST_CASE("net: the socket thread does not read a lent page that is not in memor
   const int file = ::memfd_create("lent", MFD_CLOEXEC);
   const std::string content(size, 'c');
   REQUIRE(::write(file, content.data(), present) == static_cast<ssize_t>(present));
-  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, file, 0);
+  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED | MAP_POPULATE, file, 0);
   REQUIRE(mapped != MAP_FAILED);
   const Bytes lent(static_cast<std::byte*>(mapped), size);
   site.served[0]->stream->write({lent.first(100), bytes("|"), lent.subspan(100)}, nullptr,

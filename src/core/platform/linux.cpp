@@ -239,12 +239,6 @@ int exclude_from_fork(std::byte* begin, std::size_t size) noexcept {
   return ::madvise(begin, size, MADV_DONTFORK);
 }
 
-bool may_be_resident(std::byte* page) noexcept {
-  unsigned char state = 1;
-  (void)::mincore(page, 1, &state);
-  return (state & 1U) != 0;
-}
-
 int zero_pages(std::byte* begin, std::size_t size) noexcept {
   return ::madvise(begin, size, MADV_DONTNEED);
 }

@@ -96,9 +96,6 @@ void* map_to_keep_locks(int fd) noexcept;
 // Faults pages in without raising SIGBUS. Fails with EINVAL if the system cannot.
 int populate(std::byte* begin, std::size_t size, bool writable) noexcept;
 
-// Returns false only if the page is known not to be in memory.
-bool may_be_resident(std::byte* page) noexcept;
-
 // A hint for private anonymous memory that was not touched yet.
 void prefer_large_pages(std::byte* begin, std::size_t size) noexcept;
 

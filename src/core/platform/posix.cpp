@@ -197,8 +197,6 @@ void prefer_large_pages(std::byte* /*begin*/, std::size_t /*size*/) noexcept {}
 
 int exclude_from_fork(std::byte* /*begin*/, std::size_t /*size*/) noexcept { return 0; }
 
-bool may_be_resident(std::byte* /*page*/) noexcept { return true; }
-
 // Outside Linux, MADV_DONTNEED keeps the contents.
 int zero_pages(std::byte* begin, std::size_t size) noexcept {
   constexpr int flags = MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS;

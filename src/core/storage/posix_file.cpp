@@ -9,6 +9,7 @@
 #include <array>
 #include <atomic>
 #include <bit>
+#include <chrono>
 #include <limits>
 #include <utility>
 
@@ -79,10 +80,14 @@ class FileMapping final : public StorageMapping {
   // milliseconds.
   void finish() noexcept override {
     constexpr std::size_t least = 256u << 10;
-    for (std::size_t at = 0, piece = least; at < size(); at += piece) {
-      // Most of the mapping of a short file has no pages.
-      piece = platform::may_be_resident(data() + at) ? least : std::min(4 * piece, 1024 * least);
+    constexpr std::chrono::microseconds quick{20};
+    for (std::size_t at = 0, piece = least; at < size();) {
+      const auto begin = std::chrono::steady_clock::now();
       (void)::madvise(data() + at, std::min(piece, size() - at), MADV_DONTNEED);
+      at += piece;
+      // Most of the mapping of a short file has no pages, and takes no time.
+      const bool was_quick = std::chrono::steady_clock::now() - begin < quick;
+      piece = was_quick ? std::min(4 * piece, 1024 * least) : least;
       sched_yield();
     }
   }
