@@ -16,6 +16,7 @@
 
 #include "c/callbacks.h"
 #include "c/checkpoint.h"
+#include "c/embedding.h"
 #include "c/log.h"
 #include "c/options.h"
 #include "c/pins.h"

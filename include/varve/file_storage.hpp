@@ -23,8 +23,8 @@ namespace varve::inline v0 {
 // Mappings are guarded: where a file is cut short underneath or its medium fails, the kernel would
 // send SIGBUS; varve's handler, installed when the first file is mapped, turns that into
 // StorageMapping::faulted() and passes every signal that is not its own on to the handler that was
-// there before. A host that installs a SIGBUS handler of its own later must pass on what it does
-// not know. A thread that blocks SIGBUS cannot be helped so: there the kernel ends the process.
+// there before. After installing a SIGBUS handler of your own, call restore_sigbus_handler().
+// A thread that blocks SIGBUS cannot be helped so: there the kernel ends the process.
 VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
     const std::filesystem::path& directory, bool create);
 

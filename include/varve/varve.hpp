@@ -7,6 +7,7 @@
 #include "varve/checkpoint.hpp"
 #include "varve/cipher.hpp"
 #include "varve/compression.hpp"
+#include "varve/embedding.hpp"
 #include "varve/environment.hpp"
 #include "varve/error.hpp"
 #include "varve/faulty_storage.hpp"

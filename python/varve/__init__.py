@@ -7,6 +7,7 @@
 """
 
 from ._compaction import Compaction, CompactionReport
+from ._embedding import restore_sigbus_handler
 from ._errors import Code, Error
 from ._journal import Journal
 from ._log import Log
@@ -15,5 +16,5 @@ from ._reader import Reader
 from ._records import Checkpoint, Pin, Record, StoredRecord
 
 __all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Journal", "Log", "Pin",
-           "Reader", "Record", "StoredRecord"]
+           "Reader", "Record", "StoredRecord", "restore_sigbus_handler"]
 __version__: str = _lib.varve_version().decode()

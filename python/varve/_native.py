@@ -145,6 +145,7 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "journal_write_back": [c_int, c_void_p],
     "journal_uses_direct_io": [ctypes.c_uint, c_void_p],  # not a status
     "journal_release_missing": [c_int, c_void_p, c_char_p],
+    "restore_sigbus_handler": [c_int],
 }
 
 

@@ -27,14 +27,14 @@ if(NOT BUILD_SHARED_LIBS)
   list(APPEND pkg_config_libs -lvarve ${runtime}) # in this order, for linkers that drop unused libraries
 endif()
 
-set(headers callbacks.h checkpoint.h log.h options.h pins.h reader.h status.h)
+set(headers callbacks.h checkpoint.h embedding.h log.h options.h pins.h reader.h status.h)
 list(TRANSFORM headers PREPEND "${PROJECT_SOURCE_DIR}/include/varve/c/")
 
 varve_add_component(
   c
   TARGET varve_c
   DESCRIPTION "The C API of varve's log"
-  SOURCES append.cpp checkpoint.cpp compaction.cpp completions.cpp journal.cpp keys.cpp log.cpp
+  SOURCES append.cpp checkpoint.cpp compaction.cpp completions.cpp embedding.cpp journal.cpp keys.cpp log.cpp
           modules.cpp options.cpp pins.cpp reader.cpp settings.cpp status.cpp subscription.cpp
   HEADERS "${PROJECT_SOURCE_DIR}/include/varve/c.h" ${headers}
   C_ABI 1

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/journal/lease_release.hpp"
@@ -161,6 +162,7 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
   core.events.write(events::opened, writes ? "read_write" : "read_only",
                     Offset{core.marks.start.load()}, Offset{core.marks.end.load()}, report.segments,
                     report.took);
+  warn_if_sigbus_handler_replaced(core.events);
   return Log(*std::move(impl));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
@@ -13,6 +14,7 @@
 namespace varve::inline v0::detail {
 
 Result<void> Maintenance::prepare() {
+  warn_if_sigbus_handler_replaced(core_.events);
   return report("preallocation", prepare_files(), prepare_failed_);
 }
 

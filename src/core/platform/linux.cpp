@@ -1,10 +1,12 @@
 // The platform layer for Linux, with glibc or musl.
 #include <fcntl.h>
 #include <linux/futex.h>
+#include <sched.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
@@ -37,6 +39,33 @@ timespec to_timespec(std::chrono::nanoseconds time) noexcept {
   result.tv_sec = static_cast<time_t>(count / 1'000'000'000);
   result.tv_nsec = static_cast<long>(count % 1'000'000'000);
   return result;
+}
+
+// A main thread with fewer cores than the caller, or with a real-time policy, is itself a special
+// worker. Background work must not compete with it.
+void give_main_thread_cores(pthread_t thread) noexcept {
+  using Cores = std::array<cpu_set_t, 8>;  // for the 8,192 that Linux supports
+  Cores inherited{};
+  Cores wanted{};
+  constexpr std::size_t size = sizeof(Cores);
+  if (::sched_getaffinity(0, size, inherited.data()) != 0 ||
+      ::sched_getaffinity(::getpid(), size, wanted.data()) != 0 ||
+      CPU_EQUAL_S(size, inherited.data(), wanted.data()) ||
+      CPU_COUNT_S(size, wanted.data()) < CPU_COUNT_S(size, inherited.data()))
+    return;
+  (void)::pthread_setaffinity_np(thread, size, wanted.data());
+}
+
+void give_main_thread_policy(pthread_t thread) noexcept {
+  // musl's sched_getscheduler() always fails.
+  const auto policy_of = [](pid_t id) {
+    return static_cast<int>(::syscall(SYS_sched_getscheduler, id)) & ~SCHED_RESET_ON_FORK;
+  };
+  const int wanted = policy_of(::getpid());
+  const bool is_ordinary = wanted == SCHED_OTHER || wanted == SCHED_BATCH || wanted == SCHED_IDLE;
+  const sched_param no_priority{};
+  if (is_ordinary && wanted != policy_of(0))
+    (void)::pthread_setschedparam(thread, wanted, &no_priority);
 }
 
 // From the superblock, through EXT4_IOC_GET_TUNE_SB_PARAM of Linux 6.18.
@@ -91,6 +120,23 @@ std::optional<std::uint64_t> entropy() noexcept {
 
 void name_thread(pthread_t thread, const char* name) noexcept {
   ::pthread_setname_np(thread, name);
+}
+
+void give_process_cores_and_policy(pthread_t thread) noexcept {
+  give_main_thread_cores(thread);
+  give_main_thread_policy(thread);
+}
+
+// On Linux both belong to a thread, and the id of the process is that of its main thread.
+void take_process_priorities() noexcept {
+  const pid_t main_thread = ::getpid();
+  const int nice_value = ::getpriority(PRIO_PROCESS, static_cast<id_t>(main_thread));
+  if (nice_value != ::getpriority(PRIO_PROCESS, 0))
+    (void)::setpriority(PRIO_PROCESS, 0, nice_value);
+  constexpr int one_thread = 1;  // IOPRIO_WHO_PROCESS
+  const long io_priority = ::syscall(SYS_ioprio_get, one_thread, main_thread);
+  if (io_priority >= 0 && io_priority != ::syscall(SYS_ioprio_get, one_thread, 0))
+    (void)::syscall(SYS_ioprio_set, one_thread, 0, io_priority);
 }
 
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,

@@ -32,6 +32,12 @@ std::optional<std::uint64_t> entropy() noexcept;
 
 void name_thread(pthread_t thread, const char* name) noexcept;
 
+// A new thread inherits its scheduling from its creator. These replace that with the main thread's,
+// as far as the system permits. They set only what differs, because a filter may forbid setting.
+// The creator calls the first, and the new thread the second.
+void give_process_cores_and_policy(pthread_t thread) noexcept;
+void take_process_priorities() noexcept;
+
 // Sleeps if `word` has `value`, until wake() or spuriously. Returns false at the deadline.
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept;

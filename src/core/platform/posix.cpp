@@ -94,6 +94,10 @@ void name_thread([[maybe_unused]] pthread_t thread, [[maybe_unused]] const char*
 #endif
 }
 
+// On macOS, threads cannot be pinned, and the nice value belongs to the process.
+void give_process_cores_and_policy(pthread_t /*thread*/) noexcept {}
+void take_process_priorities() noexcept {}
+
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept {
   Sleepers& all = sleepers();

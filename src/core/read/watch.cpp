@@ -16,22 +16,30 @@ namespace {
 
 void wake_watches(const WatchedEvent& event) noexcept;
 
-// Never destroyed: a handler may release the last watch, and its thread cannot join itself.
+// Never destroyed. Its thread is detached, because a handler may release the last watch.
 struct WatchService {
+  // Call it after adding a watch, so that a thread that is about to end cannot miss that.
   Result<void> start() {
     const std::lock_guard lock(starting);
-    if (thread) return {};
-    const auto serve = [this] {
-      const ThreadRoleScope role(ThreadRole::application);
-      for (;;) hub.serve();
-    };
-    VARVE_TRY_ASSIGN(thread, ServiceThread::start("varve-watch", serve));
+    if (running) return {};
+    VARVE_TRY(ServiceThread::start_detached("varve-watch", [this] { run(); }));
+    running = true;
     return {};
+  }
+
+  void run() noexcept {
+    const ThreadRoleScope role(ThreadRole::application);
+    for (;;) {
+      if (hub.serve()) continue;
+      const std::lock_guard lock(starting);
+      running = !hub.empty();
+      if (!running) return;
+    }
   }
 
   WatchHub hub{&wake_watches};
   std::mutex starting{};
-  std::unique_ptr<ServiceThread> thread{};
+  bool running = false;
 };
 
 void wake_watches(const WatchedEvent& event) noexcept {
@@ -54,10 +62,12 @@ struct LogWatch final : WatchSource {
 Result<Watch> start_watch(const std::shared_ptr<LogCore>& core, WatchRequest request) {
   if (!request.ready) return Error(Errc::invalid_argument, "watch: the handler is empty");
   auto& service = per_process<WatchService>();
-  VARVE_TRY(service.start());
   auto source = std::make_unique<LogWatch>(service);
   source->ticket = service.hub.add(core, std::move(request));
-  return Watch(std::move(source));
+  Watch watch(std::move(source));
+  // If it cannot be cancelled, another call has started the thread, and the handler was called.
+  if (const auto started = service.start(); !started && watch.cancel()) return started.error();
+  return watch;
 }
 
 }  // namespace detail

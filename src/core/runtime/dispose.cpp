@@ -24,7 +24,6 @@ class Disposer {
     ++queued_;
     if (!exit_waits_) exit_waits_ = std::atexit(&before_exit) == 0;
     (void)start();  // or the next call does
-    changed_.notify_all();
   }
 
   void wait() noexcept {
@@ -50,17 +49,16 @@ class Disposer {
   }
 
   bool start() noexcept {
-    if (thread_) return true;
+    if (running_) return true;
     (void)guarded([this] {
-      thread_ = ServiceThread::start("varve-dispose", [this] { run(); }).value_or(nullptr);
+      running_ = ServiceThread::start_detached("varve-dispose", [this] { run(); }).has_value();
     });
-    return thread_ != nullptr;
+    return running_;
   }
 
-  [[noreturn]] void run() noexcept {
+  void run() noexcept {
     std::unique_lock lock(mutex_);
-    for (;;) {
-      changed_.wait(lock, [this] { return first_ != nullptr; });
+    while (first_ != nullptr) {
       const Disposal* const oldest = std::exchange(first_, first_->next);
       lock.unlock();
       delete oldest;
@@ -68,6 +66,7 @@ class Disposer {
       ++ended_;
       changed_.notify_all();
     }
+    running_ = false;
   }
 
   std::mutex mutex_;
@@ -78,7 +77,7 @@ class Disposer {
   std::uint64_t ended_ = 0;
   bool exit_waits_ = false;
   Deadline exit_by_;
-  std::unique_ptr<ServiceThread> thread_;
+  bool running_ = false;
 };
 
 }  // namespace

@@ -1,29 +1,48 @@
 #include "varve/detail/base/service_thread.hpp"
 
+#include <dlfcn.h>
 #include <pthread.h>
 
+#include <atomic>
 #include <csignal>
+#include <mutex>
 #include <string>
 #include <utility>
 
 #include "platform/platform.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/thread_role.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/embedding.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
 
 thread_local ThreadRole current_role = ThreadRole::application;
 
+// Never destroyed, so that starting a thread needs no lock that a fork could leave held.
+struct InstalledHook {
+  ThreadHook call{};
+  const InstalledHook* replaced = nullptr;  // keeps it reachable for leak checkers
+};
+
+constinit std::atomic<const InstalledHook*> installed_hook{nullptr};
+constinit std::atomic<bool> has_started_thread{false};
+
 class PosixThread final : public ServiceThread {
  public:
-  explicit PosixThread(std::function<void()> work) : work_(std::move(work)) {}
+  PosixThread(const char* name, std::function<void()> work, bool detached)
+      : name_(name), work_(std::move(work)), detached_(detached) {}
   ~PosixThread() override {
-    if (started_) pthread_join(thread_, nullptr);
+    if (joinable_) pthread_join(thread_, nullptr);
   }
 
-  Result<void> run(const char* name) {
+  // After success, a detached thread owns this object.
+  Result<void> run() {
+    if (!has_started_thread.exchange(true)) stay_loaded(&has_started_thread);
+    const std::lock_guard lock(starting_);
     sigset_t all{};
     sigset_t before{};
     sigfillset(&all);
@@ -31,9 +50,12 @@ class PosixThread final : public ServiceThread {
     pthread_sigmask(SIG_SETMASK, &all, &before);
     const int error = create();
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    if (error != 0) return system_error(error, "starting the thread " + std::string(name));
-    platform::name_thread(thread_, name);
-    started_ = true;
+    if (error != 0) return system_error(error, "starting the thread " + name_);
+    // Not left to the thread, which might never get to run on the core that it has inherited.
+    platform::give_process_cores_and_policy(thread_);
+    platform::name_thread(thread_, name_.c_str());
+    if (detached_) pthread_detach(thread_);
+    joinable_ = !detached_;
     return {};
   }
 
@@ -53,14 +75,28 @@ class PosixThread final : public ServiceThread {
     return error;
   }
 
-  static void* main(void* self) {
+  static void* main(void* argument) {
+    auto* const self = static_cast<PosixThread*>(argument);
     current_role = ThreadRole::service;
-    static_cast<PosixThread*>(self)->work_();
+    self->prepare();
+    self->work_();
+    if (self->detached_) delete self;
     return nullptr;
   }
 
-  std::function<void()> work_;
-  bool started_ = false;
+  void prepare() noexcept {
+    { const std::lock_guard creator_is_done(starting_); }
+    platform::take_process_priorities();
+    annotate_acquire(&installed_hook);
+    if (hook_ != nullptr && hook_->call) (void)guarded([this] { hook_->call(name_); });
+  }
+
+  const std::string name_;
+  const std::function<void()> work_;
+  const bool detached_;
+  const InstalledHook* const hook_ = installed_hook.load();
+  std::mutex starting_;
+  bool joinable_ = false;
   pthread_t thread_{};
 };
 
@@ -74,9 +110,28 @@ ThreadRoleScope::~ThreadRoleScope() { current_role = previous_; }
 
 Result<std::unique_ptr<ServiceThread>> ServiceThread::start(const char* name,
                                                             std::function<void()> work) {
-  auto thread = std::make_unique<PosixThread>(std::move(work));
-  VARVE_TRY(thread->run(name));
+  auto thread = std::make_unique<PosixThread>(name, std::move(work), false);
+  VARVE_TRY(thread->run());
   return std::unique_ptr<ServiceThread>(std::move(thread));
 }
 
+Result<void> ServiceThread::start_detached(const char* name, std::function<void()> work) {
+  auto thread = std::make_unique<PosixThread>(name, std::move(work), true);
+  VARVE_TRY(thread->run());
+  [[maybe_unused]] const PosixThread* const deletes_itself = thread.release();
+  return {};
+}
+
+void stay_loaded(const void* address) noexcept {
+  Dl_info image{};
+  if (::dladdr(address, &image) != 0 && image.dli_fname != nullptr)
+    (void)::dlopen(image.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_NODELETE);
+}
+
 }  // namespace varve::inline v0::detail
+
+void varve::set_thread_hook(ThreadHook hook) {
+  auto* const installed = new detail::InstalledHook{std::move(hook)};
+  detail::annotate_release(&detail::installed_hook);
+  installed->replaced = detail::installed_hook.exchange(installed);
+}

@@ -1,10 +1,10 @@
 #include "storage/sigbus_guard.hpp"
 
-#include <dlfcn.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -14,6 +14,9 @@
 #include <utility>
 
 #include "platform/platform.hpp"
+#include "varve/detail/base/service_thread.hpp"
+#include "varve/detail/state/event_log.hpp"
+#include "varve/embedding.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -55,6 +58,14 @@ struct Chunk {
   std::atomic<Chunk*> next{nullptr};
 };
 
+// A handler that varve's has replaced. Each has its own entry point into varve's handler: a later
+// handler that calls or reinstalls its predecessor then continues down the chain, and not in a circle.
+struct ReplacedHandler {
+  struct sigaction action {};
+  std::atomic<bool> spent{false};  // it asked for SA_RESETHAND and was called
+};
+constexpr std::size_t replaced_handlers_max = 16;
+
 // All of these are used by the handler until the very end of the process, so none has a destructor.
 constinit Chunk first_chunk;
 constinit std::mutex registry_mutex;
@@ -62,8 +73,9 @@ constinit Chunk* last_chunk = nullptr;
 constinit Slot* first_free = nullptr;
 // Written before the handler is installed; 0: not yet.
 constinit std::uintptr_t system_page_bytes = 0;
-constinit struct sigaction previous_action {};
-constinit std::atomic<bool> previous_spent{false};  // it asked for SA_RESETHAND and was called
+constinit std::array<ReplacedHandler, replaced_handlers_max> replaced_handlers{};
+constinit std::size_t replaced_handler_count = 0;
+constinit std::atomic<bool> warns_if_replaced{false};  // installed, and no warning since
 
 Slot* find_slot(std::uintptr_t address) noexcept {
   for (Chunk* chunk = &first_chunk; chunk != nullptr; chunk = chunk->next.load()) {
@@ -91,17 +103,15 @@ bool replace_page(const siginfo_t& info) noexcept {
                 MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0) != MAP_FAILED;
 }
 
-void pass_on(int signal, siginfo_t* info, void* context) noexcept {
-  const struct sigaction& previous = previous_action;
+void pass_on(ReplacedHandler& to, int signal, siginfo_t* info, void* context) noexcept {
+  const struct sigaction& previous = to.action;
   const bool spent =
-      (previous.sa_flags & static_cast<int>(SA_RESETHAND)) != 0 && previous_spent.exchange(true);
+      (previous.sa_flags & static_cast<int>(SA_RESETHAND)) != 0 && to.spent.exchange(true);
   if (!spent) {
-    if ((previous.sa_flags & SA_SIGINFO) != 0) {
-      return previous.sa_sigaction(signal, info, context);
-    }
     if (previous.sa_handler == SIG_IGN && !is_synchronous(*info)) return;
     if (previous.sa_handler != SIG_DFL && previous.sa_handler != SIG_IGN) {
-      return previous.sa_handler(signal);
+      if ((previous.sa_flags & SA_SIGINFO) == 0) return previous.sa_handler(signal);
+      return previous.sa_sigaction(signal, info, context);
     }
   }
   // Repeating the access meets the default action; a signal that was sent must be sent once more.
@@ -111,17 +121,29 @@ void pass_on(int signal, siginfo_t* info, void* context) noexcept {
   if (!is_synchronous(*info)) ::raise(signal);
 }
 
+template <std::size_t Index>
 void on_sigbus(int signal, siginfo_t* info, void* context) {
   const int saved_errno = errno;
-  if (!replace_page(*info)) pass_on(signal, info, context);
+  if (!replace_page(*info)) pass_on(replaced_handlers[Index], signal, info, context);
   errno = saved_errno;
 }
 
-// The handler stays until the process ends, so whatever library or plugin holds its code must.
-void stay_loaded() noexcept {
-  Dl_info self{};
-  if (::dladdr(reinterpret_cast<void*>(&on_sigbus), &self) != 0 && self.dli_fname != nullptr)
-    (void)::dlopen(self.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_NODELETE);
+template <std::size_t... Index>
+constexpr auto list_sigbus_entries(std::index_sequence<Index...> /*indexes*/) noexcept {
+  return std::array<void (*)(int, siginfo_t*, void*), sizeof...(Index)>{&on_sigbus<Index>...};
+}
+constexpr auto sigbus_entries =
+    list_sigbus_entries(std::make_index_sequence<replaced_handlers_max>());
+
+struct sigaction current_sigbus_action() noexcept {
+  struct sigaction current {};
+  ::sigaction(SIGBUS, nullptr, &current);
+  return current;
+}
+
+bool is_own_handler(const struct sigaction& action) noexcept {
+  return (action.sa_flags & SA_SIGINFO) != 0 &&
+         std::ranges::find(sigbus_entries, action.sa_sigaction) != sigbus_entries.end();
 }
 
 // A child that is forked while another thread has the lock would never get it.
@@ -131,22 +153,37 @@ void keep_lock_through_forks() noexcept {
   (void)pthread_atfork(lock, unlock, unlock);
 }
 
-void install_handler() noexcept {
-  stay_loaded();
-  keep_lock_through_forks();
-  system_page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
-  ::sigaction(SIGBUS, nullptr, &previous_action);
-  struct sigaction action {};
-  action.sa_sigaction = &on_sigbus;
-  action.sa_mask = previous_action.sa_mask;
-  action.sa_flags =
-      SA_SIGINFO | SA_ONSTACK | (previous_action.sa_flags & (SA_RESTART | SA_NODEFER));
-  ::sigaction(SIGBUS, &action, nullptr);
+// The caller holds registry_mutex. Returns false if no entry point is left.
+bool install_handler() noexcept {
+  if (system_page_bytes == 0) {
+    stay_loaded(&first_chunk);  // the handler stays until the process ends
+    keep_lock_through_forks();
+    system_page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
+  }
+  const struct sigaction previous = current_sigbus_action();
+  const auto is_previous = [&](const struct sigaction& known) {
+    return known.sa_handler == previous.sa_handler && known.sa_flags == previous.sa_flags;
+  };
+  std::size_t index = 0;
+  while (index < replaced_handler_count && !is_previous(replaced_handlers[index].action)) ++index;
+  if (!is_own_handler(previous)) {
+    if (index == replaced_handlers_max) return false;
+    if (index == replaced_handler_count)
+      replaced_handlers[replaced_handler_count++].action = previous;
+    replaced_handlers[index].spent = false;
+    struct sigaction action {};
+    action.sa_sigaction = sigbus_entries[index];
+    action.sa_mask = previous.sa_mask;
+    action.sa_flags = SA_SIGINFO | SA_ONSTACK | (previous.sa_flags & (SA_RESTART | SA_NODEFER));
+    ::sigaction(SIGBUS, &action, nullptr);
+  }
+  warns_if_replaced = true;
+  return true;
 }
 
 Slot* take_slot() {
   const std::lock_guard lock(registry_mutex);
-  if (system_page_bytes == 0) install_handler();
+  if (system_page_bytes == 0) (void)install_handler();
   if (first_free == nullptr) {
     Chunk* const more = last_chunk == nullptr ? &first_chunk : new Chunk;
     if (last_chunk != nullptr) last_chunk->next.store(more);
@@ -180,4 +217,22 @@ bool SigbusGuard::faulted() const noexcept {
   return slot_->faulted.load(std::memory_order_acquire);
 }
 
+void warn_if_sigbus_handler_replaced(const EventLog& log) noexcept {
+  if (!log.has_logger() || !warns_if_replaced) return;
+  const struct sigaction current = current_sigbus_action();
+  if (is_own_handler(current) || !warns_if_replaced.exchange(false)) return;
+  const char* const by = current.sa_handler == SIG_DFL   ? "SIG_DFL"
+                         : current.sa_handler == SIG_IGN ? "SIG_IGN"
+                                                         : "handler";
+  log.write(events::sigbus_handler_replaced, by);
+}
+
 }  // namespace varve::inline v0::detail
+
+varve::Result<void> varve::restore_sigbus_handler() {
+  const std::lock_guard lock(detail::registry_mutex);
+  if (detail::install_handler()) return {};
+  return Error(Errc::invalid_argument,
+               "restore_sigbus_handler: the process has had too many different SIGBUS handlers; "
+               "install them all first, and call this once");
+}

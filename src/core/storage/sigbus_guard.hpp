@@ -5,6 +5,8 @@
 
 namespace varve::inline v0::detail {
 
+class EventLog;
+
 // Guards the mapped pages [begin, begin + bytes) while it lives: an access there that the kernel
 // answers with SIGBUS (the file was cut short, its medium failed) finds zeros instead, and
 // faulted() says so. Destroy it before the pages are unmapped, or a stranger's mapping could take
@@ -29,5 +31,8 @@ class SigbusGuard {
  private:
   Slot* slot_;
 };
+
+// Writes the event sigbus_handler_replaced, once in the process for each time that it happens.
+void warn_if_sigbus_handler_replaced(const EventLog& log) noexcept;
 
 }  // namespace varve::inline v0::detail

@@ -3,6 +3,7 @@
 #include "stream/base/executor.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/per_process.hpp"
+#include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -13,7 +14,10 @@ namespace {
 struct WatchTimers {
   Result<void> start() {
     const std::lock_guard lock(starting);
-    if (!started) VARVE_TRY(executor.start(0));
+    if (started) return {};
+    static constexpr char in_this_library = 0;
+    detail::stay_loaded(&in_this_library);  // the thread runs until the process ends
+    VARVE_TRY(executor.start(0));
     started = true;
     return {};
   }

@@ -95,6 +95,9 @@ inline constexpr auto clock_skew =
 inline constexpr auto clock_jumped =
     event("clock_jumped", LogLevel::warn,
           "the system's clock was set; expiry ignores a jump forward for an hour", "by_seconds");
+inline constexpr auto sigbus_handler_replaced =
+    event("sigbus_handler_replaced", LogLevel::warn,
+          "a failing disk can now end the process; call restore_sigbus_handler", "by");
 inline constexpr auto compacted =
     event("compacted", LogLevel::info, "compaction removed superseded records", "cleaned_offset",
           "records_removed", "tombstones_removed", "bytes_before", "bytes_after", "segments_before",

@@ -83,6 +83,7 @@ class WatchHub {
     if (const auto entry = groups_.find(ticket.event); entry != groups_.end()) {
       removed = entry->second->requests.extract(ticket.id);
       remove_if_empty(entry->second, emptied);
+      if (groups_.empty()) has_work_.notify_one();  // starts the time until serve() returns false
     }
     if (!runner_.runs_here()) returned_.wait(lock, [&] { return calling_ != ticket.id; });
     return !removed.empty();
@@ -99,12 +100,19 @@ class WatchHub {
     has_work_.notify_one();
   }
 
-  // Sleeps until a log may have changed, and calls the handlers that are ready. One thread only.
-  void serve() noexcept {
+  bool empty() noexcept {
+    const std::lock_guard lock(mutex_);
+    return groups_.empty();
+  }
+
+  // Sleeps until a log may have changed, and calls the handlers that are ready. Returns false instead
+  // after a second without watches. One thread at a time.
+  bool serve() noexcept {
     const Runner::Scope running(runner_);
     Groups emptied;
     std::unique_lock lock(mutex_);
-    const auto group = next_due(lock);
+    if (!await_due(lock)) return false;
+    const auto group = due_.begin();
     move_to(idle_, group);
     serving_ = &*group;
     group->event->arm(listener_);
@@ -112,6 +120,7 @@ class WatchHub {
     serving_ = nullptr;
     if (group->core->refresher && group->list == &idle_) schedule_poll(group);
     remove_if_empty(group, emptied);
+    return true;
   }
 
  private:
@@ -154,14 +163,17 @@ class WatchHub {
     move_to(emptied, group);
   }
 
-  Groups::iterator next_due(std::unique_lock<std::mutex>& lock) noexcept {
+  bool await_due(std::unique_lock<std::mutex>& lock) noexcept {
     for (;;) {
       if (next_poll_ && *next_poll_ <= Clock::now()) collect_polls();
-      if (!due_.empty()) return due_.begin();
+      if (!due_.empty()) return true;
       if (next_poll_)
         has_work_.wait_until(lock, *next_poll_);
-      else
+      else if (!groups_.empty())
         has_work_.wait(lock);
+      else if (has_work_.wait_for(lock, std::chrono::seconds(1)) == std::cv_status::timeout &&
+               groups_.empty())
+        return false;
     }
   }
 

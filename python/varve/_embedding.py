@@ -1,0 +1,11 @@
+"""The library's signal handler."""
+
+from ._native import lib
+
+
+def restore_sigbus_handler() -> None:
+    """Puts varve's SIGBUS handler in front of the current one, which gets all other faults.
+
+    Call it after faulthandler.enable() or disable(), or after installing another crash reporter.
+    """
+    lib.varve_restore_sigbus_handler()
