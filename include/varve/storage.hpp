@@ -3,7 +3,7 @@
 // varve ships two implementations, FileStorage (file_storage.hpp) and MemoryStorage
 // (memory_storage.hpp), and a decorator that makes any of them fail, FaultyStorage
 // (faulty_storage.hpp). All of them pass the contract in testing/storage_contract.hpp; run it
-// on your own.
+// on your own. docs/reference/storage-contract.md states its rules and error codes.
 #pragma once
 
 #include <cstddef>

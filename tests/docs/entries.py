@@ -56,6 +56,15 @@ class Entries(unittest.TestCase):
                    if page != "operations/health.md" or name in events]  # checks have severities
         self.assertCountEqual(entries, [("reference/logging.md", one) for one in events])
 
+    def test_each_rule_of_the_storage_contract_has_one_entry(self):
+        suite = (ROOT / "include/varve/testing/storage_contract.hpp").read_text(encoding="utf-8")
+        sections = re.findall(r'SECTION\(\s*"(\w+ [^"]*)"', suite)
+        self.assertEqual([one for one in sections if not re.match(r"rule [\w-]+: ", one)], [])
+        entries = [first.strip("`") for page, first, _ in rows()
+                   if page == "reference/storage-contract.md" and first.startswith("`")]
+        self.assertIn("map-growth", entries)
+        self.assertCountEqual(entries, [one.split()[1].rstrip(":") for one in sections])
+
     def test_the_index_has_each_page_once(self):
         listed = re.findall(r"\]\(([\w/-]+\.md)\)", PAGES["README.md"])
         self.assertCountEqual(listed, PAGES.keys() - {"README.md"})

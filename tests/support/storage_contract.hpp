@@ -6,7 +6,19 @@
 
 namespace varve::test {
 
-using testing::check_storage_contract;
 using namespace testing::detail;
+
+// The errors of varve's own backends also say where they happened.
+inline constexpr contract::Errors own_backend_errors{.have_context = true};
+
+template <class MakeStorage>
+void check_storage_contract(MakeStorage make_storage) {
+  contract::check_all(make_storage(), own_backend_errors);
+}
+
+template <class T, class Code>
+bool failed_with(const Result<T>& result, Code code) {
+  return own_backend_errors.mismatch(result, code).empty();
+}
 
 }  // namespace varve::test

@@ -5,7 +5,8 @@
 //   }
 //
 // The function returns a fresh, empty storage as shared_ptr<StorageBackend>, and is called once for
-// each section. What one storage keeps, the next must not find.
+// each section. What one storage keeps, the next must not find. A failure names its rule, which
+// docs/reference/storage-contract.md states in full.
 //
 // Needs Catch2 2 or 3, which the test program links itself.
 #pragma once
@@ -20,6 +21,7 @@
 #include <string_view>
 #include <system_error>
 #include <thread>
+#include <type_traits>
 #include <vector>
 
 #if __has_include(<catch2/catch_test_macros.hpp>)
@@ -91,26 +93,33 @@ inline void store_text(StorageMapping& mapping, std::size_t position, std::strin
   std::memcpy(mapping.data() + position, text.data(), text.size());
 }
 
-// Whether an operation failed with this errno, and said where.
-template <class T>
-bool failed_with(const Result<T>& result, std::errc code) {
-  return !result && result.error().code() == code && !result.error().context().empty();
-}
-
-template <class T>
-bool failed_with(const Result<T>& result, Errc code) {
-  return !result && result.error() == code && !result.error().context().empty();
-}
-
 namespace contract {
 
+struct Errors {
+  // Empty if the call has failed with `code`. Otherwise it says what went wrong.
+  template <class T, class Code>
+  std::string mismatch(const Result<T>& result, Code code) const {
+    const std::string wanted = std::string("expected the ") +
+                               (std::is_same_v<Code, Errc> ? "varve::Errc" : "std::errc") +
+                               " for '" + make_error_code(code).message() + "', but ";
+    if (result.has_value()) return wanted + "the call succeeded";
+    const Error& error = result.error();
+    if (error.code() != code)
+      return wanted + "got the " + error.code().category().name() + " error '" + error.message() +
+             "'";
+    return have_context && error.context().empty() ? "the error has no context" : "";
+  }
+
+  bool have_context = false;  // required only of varve's own backends
+};
+
 inline void check_bytes(StorageBackend& storage) {
-  SECTION("a new file is empty") {
+  SECTION("rule new-file: a new file is empty") {
     const auto file = open_file(storage, "a", OpenMode::create);
     CHECK(size_of(*file) == 0);
     CHECK(read_text(*file, 0, 10).empty());
   }
-  SECTION("what was written is read back, at any position") {
+  SECTION("rule read-back: what was written is read back, at any position") {
     const auto file = make_file(storage, "a", "hello, log");
     CHECK(read_text(*file, 0, 10) == "hello, log");
     CHECK(read_text(*file, 7, 3) == "log");
@@ -118,24 +127,24 @@ inline void check_bytes(StorageBackend& storage) {
     CHECK(read_text(*file, 0, 18) == "hello, dog and cat");
     CHECK(size_of(*file) == 18);
   }
-  SECTION("a read is short only where the file ends") {
+  SECTION("rule short-read: a read is short only where the file ends") {
     const auto file = make_file(storage, "a", "hello");
     CHECK(read_text(*file, 3, 100) == "lo");
     CHECK(read_text(*file, 5, 100).empty());
     CHECK(read_text(*file, 1'000'000, 100).empty());
     CHECK(read_text(*file, 0, 0).empty());
   }
-  SECTION("a write past the end leaves zeros between") {
+  SECTION("rule write-gap: a write past the end leaves zeros between") {
     const auto file = make_file(storage, "a", "x");
     write_text(*file, 3, "y");
     CHECK(read_text(*file, 0, 10) == std::string("x\0\0y", 4));
   }
-  SECTION("writing nothing changes nothing") {
+  SECTION("rule empty-write: writing nothing changes nothing") {
     const auto file = make_file(storage, "a", "x");
     CHECK(file->write_at({100}, {}));
     CHECK(size_of(*file) == 1);
   }
-  SECTION("allocate lengthens with zeros and never shortens") {
+  SECTION("rule allocate: allocate lengthens with zeros and never shortens") {
     const auto file = make_file(storage, "a", "x");
     REQUIRE(file->allocate(10'000));
     CHECK(size_of(*file) == 10'000);
@@ -148,7 +157,7 @@ inline void check_bytes(StorageBackend& storage) {
     CHECK(size_of(*file) == 10'000);
     CHECK(read_text(*file, 9'000, 4) == "kept");
   }
-  SECTION("resize cuts and lengthens, and what it lengthens is zero") {
+  SECTION("rule resize: resize cuts and lengthens, and what it lengthens is zero") {
     const auto file = make_file(storage, "a", "hello, log");
     REQUIRE(file->resize(5));
     CHECK(read_text(*file, 0, 100) == "hello");
@@ -159,7 +168,7 @@ inline void check_bytes(StorageBackend& storage) {
     REQUIRE(file->resize(20'003));
     CHECK(read_text(*file, 20'000, 3) == std::string(3, '\0'));
   }
-  SECTION("zeros are written where they are wanted, and nowhere else") {
+  SECTION("rule write-zeros: zeros are written where they are wanted, and nowhere else") {
     const std::string content(5'000'000, 'x');
     const auto file = make_file(storage, "a", content);
     REQUIRE(file->write_zeros({1'000}, {1'000}));
@@ -171,7 +180,7 @@ inline void check_bytes(StorageBackend& storage) {
     REQUIRE(file->write_zeros({4'999'000}, {5'000'001}));
     CHECK(size_of(*file) == 5'000'001);
   }
-  SECTION("what is released is zero, and the file as long as before") {
+  SECTION("rule release: what is released is zero, and the file as long as before") {
     const auto file = make_file(storage, "a", "hello");
     REQUIRE(file->allocate(100'000));
     file->release({8'192}, {100'000});
@@ -181,7 +190,7 @@ inline void check_bytes(StorageBackend& storage) {
     write_text(*file, 50'000, "again");
     CHECK(read_text(*file, 50'000, 5) == "again");
   }
-  SECTION("writing out changes nothing that is read, and leaves the rest to sync") {
+  SECTION("rule write-out: writing out changes nothing that is read, and leaves the rest to sync") {
     const std::string content(3'000'000, 'x');
     const auto file = make_file(storage, "a", content);
     open_file(storage, "a", OpenMode::read)->write_out();
@@ -189,7 +198,7 @@ inline void check_bytes(StorageBackend& storage) {
     CHECK(file->sync());
   }
 
-  SECTION("what a cache holds, if the storage can tell, is what is read") {
+  SECTION("rule read-cached: what a cache holds, if the storage can tell, is what is read") {
     const auto file = make_file(storage, "a", std::string(9'000, 'x'));
     write_text(*file, 5'000, "later");
     std::array<std::byte, 10'000> cached{};
@@ -202,7 +211,7 @@ inline void check_bytes(StorageBackend& storage) {
                      read.begin()));
   }
 
-  SECTION("the medium holds what was synced") {
+  SECTION("rule read-medium: the medium holds what was synced") {
     const auto file = make_file(storage, "a", std::string(9'000, 'x'));
     REQUIRE(file->sync());
     alignas(storage_page_bytes) std::array<std::byte, 3 * storage_page_bytes> out{};
@@ -219,51 +228,56 @@ inline void check_bytes(StorageBackend& storage) {
   }
 }
 
-inline void check_modes(StorageBackend& storage) {
-  SECTION("to read and to write, a file must exist") {
-    CHECK(failed_with(storage.open("a", OpenMode::read), std::errc::no_such_file_or_directory));
-    CHECK(failed_with(storage.open("a", OpenMode::write), std::errc::no_such_file_or_directory));
+inline void check_modes(StorageBackend& storage, Errors errors) {
+  SECTION("rule open-missing: to read and to write, a file must exist") {
+    CHECK(errors.mismatch(storage.open("a", OpenMode::read),
+                          std::errc::no_such_file_or_directory) == "");
+    CHECK(errors.mismatch(storage.open("a", OpenMode::write),
+                          std::errc::no_such_file_or_directory) == "");
     CHECK(names_of(storage).empty());
   }
-  SECTION("to create empties what exists, to write does not") {
+  SECTION("rule open-existing: to create empties what exists, to write does not") {
     make_file(storage, "a", "old");
     CHECK(read_text(*open_file(storage, "a", OpenMode::write), 0, 9) == "old");
     CHECK(size_of(*open_file(storage, "a", OpenMode::create)) == 0);
   }
-  SECTION("several open files of one name see the same bytes") {
+  SECTION("rule open-twice: several open files of one name see the same bytes") {
     const auto writer = make_file(storage, "a", "one");
     const auto reader = open_file(storage, "a", OpenMode::read);
     write_text(*writer, 3, "two");
     CHECK(read_text(*reader, 0, 9) == "onetwo");
   }
-  SECTION("a file opened for reading refuses all else") {
+  SECTION("rule read-only: a file opened for reading refuses all else") {
     make_file(storage, "a", "old");
     const auto file = open_file(storage, "a", OpenMode::read);
-    CHECK(failed_with(file->write_at({0}, bytes("new")), std::errc::bad_file_descriptor));
-    CHECK(failed_with(file->allocate(100), std::errc::bad_file_descriptor));
-    CHECK(failed_with(file->resize(1), std::errc::bad_file_descriptor));
-    CHECK(failed_with(file->map(3, MapMode::read_write), std::errc::permission_denied));
+    CHECK(errors.mismatch(file->write_at({0}, bytes("new")), std::errc::bad_file_descriptor) == "");
+    CHECK(errors.mismatch(file->allocate(100), std::errc::bad_file_descriptor) == "");
+    CHECK(errors.mismatch(file->resize(1), std::errc::bad_file_descriptor) == "");
+    CHECK(errors.mismatch(file->map(3, MapMode::read_write), std::errc::permission_denied) == "");
     CHECK(read_text(*file, 0, 9) == "old");
   }
-  SECTION("names that lead elsewhere are refused") {
+  SECTION("rule plain-names: names that lead elsewhere are refused") {
     for (const std::string_view name :
          {std::string_view(), std::string_view("."), std::string_view(".."),
           std::string_view("a/b"), std::string_view("/a"), std::string_view("a\0b", 3)}) {
       CAPTURE(name);
       const Errc refused = Errc::invalid_argument;
-      CHECK(failed_with(storage.open(name, OpenMode::create), refused));
-      CHECK(failed_with(storage.stat(name), refused));
-      CHECK(failed_with(storage.remove(name), refused));
-      CHECK(failed_with(storage.rename(name, "b"), refused));
-      CHECK(failed_with(storage.rename("b", name), refused));
+      CHECK(errors.mismatch(storage.open(name, OpenMode::create), refused) == "");
+      CHECK(errors.mismatch(storage.stat(name), refused) == "");
+      CHECK(errors.mismatch(storage.remove(name), refused) == "");
+      CHECK(errors.mismatch(storage.rename(name, "b"), refused) == "");
+      CHECK(errors.mismatch(storage.rename("b", name), refused) == "");
     }
   }
 }
 
-inline void check_mappings(StorageBackend& storage) {
+inline void check_mappings(StorageBackend& storage, Errors errors) {
   const auto file = make_file(storage, "a", "hello, log");
-  REQUIRE(file->allocate(2 * storage_page_bytes));
-  SECTION("stores are read, and writes are seen in the mapping") {
+  {
+    INFO("rule allocate");
+    REQUIRE(file->allocate(2 * storage_page_bytes));
+  }
+  SECTION("rule map-coherent: stores are read, and writes are seen in the mapping") {
     const auto mapping = file->map(2 * storage_page_bytes, MapMode::read_write);
     REQUIRE(mapping);
     CHECK((*mapping)->size() == 2 * storage_page_bytes);
@@ -274,7 +288,7 @@ inline void check_mappings(StorageBackend& storage) {
     CHECK(text_of(**mapping, 5'000, 7) == "written");
     CHECK(!(*mapping)->faulted());
   }
-  SECTION("mappings of other open files show the same bytes") {
+  SECTION("rule map-reader: mappings of other open files show the same bytes") {
     const auto writing = file->map(2 * storage_page_bytes, MapMode::read_write);
     const auto reader = open_file(storage, "a", OpenMode::read);
     const auto reading = reader->map(storage_page_bytes, MapMode::read);
@@ -283,7 +297,7 @@ inline void check_mappings(StorageBackend& storage) {
     store_text(**writing, 100, "stored");
     CHECK(text_of(**reading, 100, 6) == "stored");
   }
-  SECTION("a file is mapped for writing twice, and each shows the other's stores") {
+  SECTION("rule map-twice: two mappings for writing show each other's stores") {
     const auto one = file->map(storage_page_bytes, MapMode::read_write);
     const auto other = open_file(storage, "a", OpenMode::write);
     const auto two = other->map(2 * storage_page_bytes, MapMode::read_write);
@@ -295,7 +309,7 @@ inline void check_mappings(StorageBackend& storage) {
     CHECK(text_of(**one, 200, 6) == "second");
     CHECK(read_text(*file, 200, 6) == "second");
   }
-  SECTION("a mapping outlives its file object, and its stores stay") {
+  SECTION("rule map-lifetime: a mapping outlives its file object, and its stores stay") {
     auto other = open_file(storage, "a", OpenMode::write);
     auto mapping = other->map(100, MapMode::read_write);
     REQUIRE(mapping);
@@ -305,7 +319,7 @@ inline void check_mappings(StorageBackend& storage) {
     (*mapping).reset();
     CHECK(read_text(*file, 50, 6) == "stored");
   }
-  SECTION("a mapping may be longer than its file, and shows what the file grows into") {
+  SECTION("rule map-growth: a mapping may be longer than its file, which can grow into it") {
     const auto mapping = file->map(10 * storage_page_bytes, MapMode::read_write);
     REQUIRE(mapping);
     CHECK((*mapping)->size() == 10 * storage_page_bytes);
@@ -316,7 +330,7 @@ inline void check_mappings(StorageBackend& storage) {
     store_text(**mapping, 9 * storage_page_bytes, "blown");
     CHECK(read_text(*file, 9 * storage_page_bytes, 5) == "blown");
   }
-  SECTION("populate changes no byte and fails where the file has none") {
+  SECTION("rule populate: populate changes no byte and fails where the file has none") {
     constexpr std::size_t mapped_bytes = 128U << 10U;  // a system's pages may have up to 64 KiB
     const auto mapping = file->map(mapped_bytes, MapMode::read_write);
     REQUIRE(mapping);
@@ -325,16 +339,17 @@ inline void check_mappings(StorageBackend& storage) {
     CHECK((*mapping)->populate({7}, {7}));
     CHECK(text_of(**mapping, 0, 10) == "hello, log");
     CHECK(!(*mapping)->faulted());  // a failed populate may set it
-    CHECK(failed_with((*mapping)->populate({0}, {mapped_bytes}), std::errc::io_error));
-    CHECK(failed_with((*mapping)->populate({0}, {mapped_bytes + 1}), Errc::invalid_argument));
-    CHECK(failed_with((*mapping)->populate({2}, {1}), Errc::invalid_argument));
+    CHECK(errors.mismatch((*mapping)->populate({0}, {mapped_bytes}), std::errc::io_error) == "");
+    CHECK(errors.mismatch((*mapping)->populate({0}, {mapped_bytes + 1}), Errc::invalid_argument) ==
+          "");
+    CHECK(errors.mismatch((*mapping)->populate({2}, {1}), Errc::invalid_argument) == "");
     const auto reading = file->map(mapped_bytes, MapMode::read);
     REQUIRE(reading);
     CHECK((*reading)->populate({0}, {2 * storage_page_bytes}));
-    CHECK(failed_with((*reading)->populate({0}, {mapped_bytes}), std::errc::io_error));
+    CHECK(errors.mismatch((*reading)->populate({0}, {mapped_bytes}), std::errc::io_error) == "");
     CHECK(size_of(*file) == 2 * storage_page_bytes);
   }
-  SECTION("finishing loses nothing that was stored, and shows what is stored elsewhere") {
+  SECTION("rule finish: a finished mapping loses nothing, and stays coherent") {
     const auto mapping = file->map(2 * storage_page_bytes, MapMode::read_write);
     REQUIRE(mapping);
     store_text(**mapping, storage_page_bytes, "stored");
@@ -351,10 +366,10 @@ inline void check_mappings(StorageBackend& storage) {
     write_text(*file, 0, "later");
     CHECK(text_of(**mapping, 0, 5) == "later");
   }
-  SECTION("an empty mapping is refused") {
-    CHECK(failed_with(file->map(0, MapMode::read), Errc::invalid_argument));
+  SECTION("rule map-empty: an empty mapping is refused") {
+    CHECK(errors.mismatch(file->map(0, MapMode::read), Errc::invalid_argument) == "");
   }
-  SECTION("syncing covers stores, and the medium holds them") {
+  SECTION("rule map-sync: syncing covers stores, and the medium holds them") {
     const auto mapping = file->map(2 * storage_page_bytes, MapMode::read_write);
     REQUIRE(mapping);
     store_text(**mapping, storage_page_bytes, "stored");
@@ -366,8 +381,8 @@ inline void check_mappings(StorageBackend& storage) {
   }
 }
 
-inline void check_names(StorageBackend& storage) {
-  SECTION("list and stat tell names, kinds and sizes") {
+inline void check_names(StorageBackend& storage, Errors errors) {
+  SECTION("rule list: list and stat tell names, kinds and sizes") {
     CHECK(names_of(storage).empty());
     make_file(storage, "b", "12345");
     make_file(storage, "a", "");
@@ -381,7 +396,7 @@ inline void check_names(StorageBackend& storage) {
     for (const FileEntry& listed : *entries) CHECK(listed.kind == FileKind::file);
     CHECK(storage.stat("a").value().size == 0);
   }
-  SECTION("what is shared is the same file, or the storage says that it cannot be") {
+  SECTION("rule share: a shared file is the same file, unless sharing is unsupported") {
     make_file(storage, "b", "12345");
     CHECK(!storage.share("b", storage));  // the name is taken
     CHECK(read_text(*open_file(storage, "b", OpenMode::read), 0, 9) == "12345");
@@ -389,11 +404,11 @@ inline void check_names(StorageBackend& storage) {
     if (storage.share("b", *to)) {
       CHECK(read_text(*open_file(*to, "b", OpenMode::read), 0, 9) == "12345");
     } else {
-      CHECK(failed_with(storage.share("b", *to), std::errc::operation_not_supported));
+      CHECK(errors.mismatch(storage.share("b", *to), std::errc::operation_not_supported) == "");
       CHECK(names_of(*to).empty());
     }
   }
-  SECTION("rename replaces what had the name") {
+  SECTION("rule rename: rename replaces what had the name") {
     const auto moved = make_file(storage, "a", "new");
     const auto replaced = make_file(storage, "b", "old");
     REQUIRE(storage.rename("a", "b"));
@@ -406,7 +421,7 @@ inline void check_names(StorageBackend& storage) {
     REQUIRE(storage.rename("b", "b"));
     CHECK(names_of(storage) == std::vector<std::string>{"b"});
   }
-  SECTION("remove takes the name and leaves open files and mappings usable") {
+  SECTION("rule remove: remove takes the name and leaves open files and mappings usable") {
     const auto file = make_file(storage, "a", "hello");
     const auto mapping = file->map(5, MapMode::read_write);
     REQUIRE(mapping);
@@ -420,13 +435,14 @@ inline void check_names(StorageBackend& storage) {
     CHECK(size_of(*fresh) == 0);
     CHECK(read_text(*file, 0, 9) == "jello!");
   }
-  SECTION("what is not there cannot be found, removed or renamed") {
-    CHECK(failed_with(storage.stat("a"), std::errc::no_such_file_or_directory));
-    CHECK(failed_with(storage.remove("a"), std::errc::no_such_file_or_directory));
-    CHECK(failed_with(storage.rename("a", "b"), std::errc::no_such_file_or_directory));
+  SECTION("rule missing-name: what is not there cannot be found, removed or renamed") {
+    CHECK(errors.mismatch(storage.stat("a"), std::errc::no_such_file_or_directory) == "");
+    CHECK(errors.mismatch(storage.remove("a"), std::errc::no_such_file_or_directory) == "");
+    CHECK(errors.mismatch(storage.rename("a", "b"), std::errc::no_such_file_or_directory) == "");
   }
-  SECTION("it has a description, and errors name the file") {
+  SECTION("rule describe: it has a description") {
     CHECK(!storage.describe().empty());
+    if (!errors.have_context) return;
     const auto missing = storage.open("missing.log", OpenMode::read);
     REQUIRE(!missing);
     CHECK(missing.error().message().find(storage.describe()) != std::string::npos);
@@ -434,18 +450,19 @@ inline void check_names(StorageBackend& storage) {
   }
 }
 
-inline void check_lock(StorageBackend& storage) {
+inline void check_lock(StorageBackend& storage, Errors errors) {
   auto held = storage.lock();
-  REQUIRE(held);
-  SECTION("there is one lock, free again when it is destroyed") {
-    CHECK(failed_with(storage.lock(), Errc::locked));
+  SECTION("rule lock: there is one lock, free again when it is destroyed") {
+    REQUIRE(held);
+    CHECK(errors.mismatch(storage.lock(), Errc::locked) == "");
     (*held).reset();
     CHECK(storage.lock());
     CHECK(storage.lock());
   }
-  SECTION("files need no lock") {
+  SECTION("rule unlocked-files: files need no lock") {
+    REQUIRE(held);
     make_file(storage, "a", "x");
-    CHECK(failed_with(storage.lock(), Errc::locked));
+    CHECK(errors.mismatch(storage.lock(), Errc::locked) == "");
   }
 }
 
@@ -479,19 +496,27 @@ inline void check_threads(StorageBackend& storage) {
   }
 }
 
+inline void check_all(const std::shared_ptr<StorageBackend>& storage, Errors errors) {
+  INFO("varve's docs/reference/storage-contract.md states the rule that the section names");
+  REQUIRE(storage != nullptr);
+  SECTION("bytes") { check_bytes(*storage); }
+  SECTION("modes") { check_modes(*storage, errors); }
+  SECTION("mappings") { check_mappings(*storage, errors); }
+  SECTION("threads") {
+    SECTION("rule threads: a file grows while it is written and synced") {
+      check_threads(*storage);
+    }
+  }
+  SECTION("names") { check_names(*storage, errors); }
+  SECTION("lock") { check_lock(*storage, errors); }
+}
+
 }  // namespace contract
 }  // namespace detail
 
 template <class MakeStorage>
 void check_storage_contract(MakeStorage make_storage) {
-  const std::shared_ptr<StorageBackend> storage = make_storage();
-  REQUIRE(storage != nullptr);
-  SECTION("bytes") { detail::contract::check_bytes(*storage); }
-  SECTION("modes") { detail::contract::check_modes(*storage); }
-  SECTION("mappings") { detail::contract::check_mappings(*storage); }
-  SECTION("threads") { detail::contract::check_threads(*storage); }
-  SECTION("names") { detail::contract::check_names(*storage); }
-  SECTION("lock") { detail::contract::check_lock(*storage); }
+  detail::contract::check_all(make_storage(), {});
 }
 
 }  // namespace varve::inline v0::testing
