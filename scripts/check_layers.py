@@ -208,6 +208,9 @@ def check_file(path: str, errors: list[str]) -> list[str]:
     if (path.startswith("src/cluster/") and REMOVES_FOLDER.search(text)
             and path not in MAY_REMOVE_FOLDERS):
         errors.append(f"{path}: deletes a folder; pass the replica to Collector::retire")
+    if layer_of(path) in CORE and "std::make_shared<" in text:
+        errors.append(f"{path}: calls std::make_shared; use detail::new_shared, or an application "
+                      "with ThreadSanitizer gets false reports")
     targets = []
     for quote, name in INCLUDE.findall(text):
         target = resolve(path, name)

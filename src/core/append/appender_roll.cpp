@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "append/appender.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 
@@ -18,7 +19,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
 
   // All memory first: after the rename nothing may fail.
   flusher_.files().reserve_roll();
-  const auto view = std::make_shared<ActiveView>();
+  const auto view = new_shared<ActiveView>();
   CurrentVersion::Roll draft(core_->current);
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
   publish_active(install(std::move(next)), view, draft);
@@ -30,7 +31,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
 // one would have the same name. Where they fill a segment it gets a larger file instead, with the
 // same in it.
 Result<void> Appender::enlarge(std::uint64_t body_bytes) {
-  const auto view = std::make_shared<ActiveView>();
+  const auto view = new_shared<ActiveView>();
   CurrentVersion::Roll draft(core_->current);
   asked_ = {};
   VARVE_TRY_ASSIGN(auto larger, allocator_.enlarge(*active_, body_bytes));

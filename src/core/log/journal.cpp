@@ -13,6 +13,7 @@
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/process.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/lease_release.hpp"
 #include "varve/detail/state/event_log.hpp"
 
@@ -146,7 +147,7 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBack
                    "this journal, and then delete the journal");
   if (!opened) return opened.error();
   VARVE_TRY(impl->start());
-  return std::shared_ptr<Journal>(new Journal(std::move(impl)));
+  return own_shared(new Journal(std::move(impl)));
 }
 
 Journal::Journal(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}

@@ -20,6 +20,7 @@
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/runner.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
@@ -95,7 +96,7 @@ struct Log::Impl {
     ~Remains() { detail::dispose(impl); }
     std::unique_ptr<Impl> impl{};
   };
-  std::shared_ptr<Remains> remains = std::make_shared<Remains>();
+  std::shared_ptr<Remains> remains = detail::new_shared<Remains>();
   const std::weak_ptr<Remains> in_use{remains};
 
   template <class Task>

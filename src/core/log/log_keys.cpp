@@ -7,6 +7,7 @@
 #include "read/reader_impl.hpp"
 #include "varve/detail/base/key_sample.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/compaction/key_scan.hpp"
 #include "varve/detail/state/checkpoint_cursor.hpp"
 
@@ -85,8 +86,9 @@ Result<void> Log::Impl::guard_cipher(const std::shared_ptr<StorageBackend>& stor
                                      Options& options) {
   if (!options.cipher) return {};
   VARVE_TRY_ASSIGN(detail::KeyNames listed, detail::load_key_markers(*storage));
-  keys = std::make_shared<detail::KeyGuard>(options.cipher, storage, std::move(listed),
-                                            [this](bool unrelated) { return try_keys(unrelated); });
+  keys =
+      detail::new_shared<detail::KeyGuard>(options.cipher, storage, std::move(listed),
+                                           [this](bool unrelated) { return try_keys(unrelated); });
   options.cipher = {keys, &keys->cipher()};
   return {};
 }

@@ -11,6 +11,7 @@
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/lease_release.hpp"
 #include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/policy/compaction.hpp"
@@ -202,7 +203,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
                                                            journal ? &journal->store() : nullptr));
   report = std::move(recovered.report);
   VARVE_TRY(guard_cipher(storage, options));
-  core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
 
   std::shared_ptr<SegmentWriter> active;
   if (recovered.active) {
@@ -210,9 +211,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
     VARVE_TRY_ASSIGN(active, SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index,
                                                    core->options.reserve_bytes));
   }
-  const auto view = active ? std::make_shared<ActiveView>(view_of(active)) : nullptr;
-  core->current.publish(nullptr,
-                        std::make_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
+  const auto view = active ? new_shared<ActiveView>(view_of(active)) : nullptr;
+  core->current.publish(nullptr, new_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
                         {recovered.end.next_offset, recovered.durable_offset});
   core->cleaned.store(recovered.manifest.cleaned_offset);
   if (keys) VARVE_TRY(keys->verify());
@@ -368,8 +368,8 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*storage, options));
   report = recovered.report;
   if (journal_damage) report.lost.push_back(*journal_damage);
-  core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
-  follower = std::make_shared<Follower>(*core, view);
+  core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  follower = new_shared<Follower>(*core, view);
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
   if (core->options.background == Background::thread)

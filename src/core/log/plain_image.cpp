@@ -11,6 +11,7 @@
 #include "log/image_format.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/journal/replay.hpp"
 #include "varve/detail/recovery/recovery.hpp"
@@ -153,8 +154,8 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
   if (!log.report.lost.empty())
     return advised(to_error(log.report.lost.front()), "; run `varve salvage` first",
                    Advice::restore);
-  const auto core = std::make_shared<LogCore>(storage, log.manifest.log, options);
-  core->current.publish(nullptr, std::make_shared<LogVersion>(LogVersion::of(log.manifest, {})));
+  const auto core = detail::new_shared<LogCore>(storage, log.manifest.log, options);
+  core->current.publish(nullptr, detail::new_shared<LogVersion>(LogVersion::of(log.manifest, {})));
   VARVE_TRY_ASSIGN(auto checkpoint, CheckpointCursor::open(core));
   std::unique_ptr<ReplicaImage> records =
       std::make_unique<PlainImage>(std::move(storage), std::move(lock), log);

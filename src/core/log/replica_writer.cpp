@@ -7,6 +7,7 @@
 #include "log/replica_image.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
@@ -204,7 +205,7 @@ Result<VersionEdit> ReplicaWriter::plan_truncation(const LogVersion& version,
                                                    const PausedEnd& paused, std::uint64_t index) {
   VARVE_TRY_ASSIGN(const Segment held, reader_.find({index, {}}));
   ReopenedSegment last{held.meta()};
-  last.index = std::make_shared<GrowingIndex>(core_->options.index_interval_bytes);
+  last.index = detail::new_shared<GrowingIndex>(core_->options.index_interval_bytes);
   if (paused.active && paused.active->meta.id == last.meta.id) last.writer = paused.active->writer;
   VARVE_TRY_ASSIGN(last.end, ReplicaReader::walk_to(*held.file(), last.meta, index, *last.index));
   // What would tell is damaged; the clock of what is taken back is no less.

@@ -14,6 +14,7 @@
 #include "log/replica_reader.hpp"
 #include "log/replica_repair.hpp"
 #include "maintenance/maintenance.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/manifest/staged.hpp"
@@ -112,7 +113,7 @@ class ReplicaWriter final : public ReplicaLog {
   const std::shared_ptr<ReplicaState> state_;
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
-  const std::shared_ptr<KnownPositions> positions_ = std::make_shared<KnownPositions>();
+  const std::shared_ptr<KnownPositions> positions_ = new_shared<KnownPositions>();
   std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
   bool lacks_room_ = false;                    // since the last append
   std::optional<Epoch> verified_epoch_{};      // of the records that the keys were last tried on

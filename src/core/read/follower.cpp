@@ -8,6 +8,7 @@
 
 #include "runtime/doorbell.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -46,9 +47,8 @@ Result<void> Follower::adopt(Recovered recovered) {
   if (recovered.active) VARVE_TRY(map_whole(*recovered.active));
   const Manifest& manifest = recovered.manifest;
   const auto before = core_.current.list();
-  const auto list = std::make_shared<SegmentList>();
-  auto next =
-      std::make_shared<LogVersion>(LogVersion{std::make_shared<ManifestFacts>(manifest), list});
+  const auto list = new_shared<SegmentList>();
+  auto next = new_shared<LogVersion>(LogVersion{new_shared<ManifestFacts>(manifest), list});
   NewBounds bounds{recovered.end.next_offset, 0, find_truncation(manifest)};
   // It counts as adopted when all of it is: where memory runs out on the way, the next look begins
   // anew.
@@ -119,7 +119,7 @@ Result<void> Follower::map_whole(const TailSegment& segment) {
 void Follower::follow(TailSegment segment, SegmentList& list) {
   // All memory first, so that it goes on there or stays where it was.
   std::string name = segment.file->name;
-  list.active = std::make_shared<ActiveView>(
+  list.active = new_shared<ActiveView>(
       ActiveView{Segment::growing(segment.file, Index(segment.index), segment.meta.base_offset)});
   file_ = std::move(segment.file);
   meta_ = segment.meta;
@@ -133,7 +133,7 @@ void Follower::follow(TailSegment segment, SegmentList& list) {
 }
 
 void Follower::follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list) {
-  auto next = std::make_shared<LogVersion>(LogVersion{core_.current.facts(), list});
+  auto next = new_shared<LogVersion>(LogVersion{core_.current.facts(), list});
   follow(std::move(segment), *list);
   core_.current.publish(nullptr, std::move(next));
 }
@@ -314,7 +314,7 @@ Result<void> Follower::map_again() {
   same.scan.far_end = walk_->state();
   same.scan.far_ended = walk_->ended();
   growing_.reset();
-  follow_and_publish(std::move(same), std::make_shared<SegmentList>(*core_.current.list()));
+  follow_and_publish(std::move(same), new_shared<SegmentList>(*core_.current.list()));
   return {};
 }
 
@@ -395,12 +395,12 @@ Result<bool> Follower::enter_successor() {
     VARVE_TRY_ASSIGN(const bool reloaded, reload());
     if (reloaded) return true;
   }
-  next.index = std::make_shared<GrowingIndex>(core_.options.index_interval_bytes);
+  next.index = new_shared<GrowingIndex>(core_.options.index_interval_bytes);
   next.meta.id = next.file->header.id;
   next.meta.base_offset = end_.next_offset;
   next.meta.base_sequence = end_.next_sequence;
   next.meta.base_position = end_.next_position;
-  auto list = std::make_shared<SegmentList>(*core_.current.list());
+  auto list = new_shared<SegmentList>(*core_.current.list());
   if (walk_) {
     meta_.end_offset = end_.next_offset;
     meta_.end_sequence = end_.next_sequence;

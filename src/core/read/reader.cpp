@@ -9,6 +9,7 @@
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/kept_batches.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -39,11 +40,11 @@ Result<void> follow_successors(LogCore& core) {
     return a.id == b.id && a.end_position == b.end_position;  // replicas take entries back
   };
   if (std::equal(now.begin(), now.end(), before.begin(), before.end(), same)) return {};
-  auto facts = std::make_shared<ManifestFacts>(*base->facts);
+  auto facts = new_shared<ManifestFacts>(*base->facts);
   facts->start_offset = std::max(facts->start_offset, manifest->start_offset);
-  auto list = std::make_shared<SegmentList>(SegmentList{SegmentTable(now), base->segments->active});
+  auto list = new_shared<SegmentList>(SegmentList{SegmentTable(now), base->segments->active});
   // If that is refused, another reader has just done the same.
-  core.current.publish(base.get(), std::make_shared<LogVersion>(LogVersion{facts, list}));
+  core.current.publish(base.get(), new_shared<LogVersion>(LogVersion{facts, list}));
   return {};
 }
 

@@ -14,6 +14,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/per_process.hpp"
 #include "varve/detail/base/service_thread.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {
@@ -230,7 +231,7 @@ Result<std::shared_ptr<BackgroundThread>> BackgroundThread::shared(Kind kind) {
   auto& running = ours.running[static_cast<std::size_t>(kind)];
   if (auto worker = running.lock()) return std::shared_ptr<BackgroundThread>(std::move(worker));
   const KindOfThread& wanted = kinds[static_cast<std::size_t>(kind)];
-  auto worker = std::make_shared<Worker>(wanted.name, wanted.threads_max);
+  auto worker = new_shared<Worker>(wanted.name, wanted.threads_max);
   VARVE_TRY(worker->start());
   running = worker;
   return std::shared_ptr<BackgroundThread>(std::move(worker));

@@ -3,6 +3,7 @@
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/never_destroyed.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
 
@@ -90,7 +91,7 @@ std::error_code make_error_code(Errc code) noexcept {
 Error::Error(std::error_code code, std::string context) : code_(code) {
   if (context.empty()) return;
   const auto store = [&] {
-    body_ = std::make_shared<detail::ErrorBody>(detail::ErrorBody{std::move(context)});
+    body_ = detail::new_shared<detail::ErrorBody>(detail::ErrorBody{std::move(context)});
   };
   // Code that handles a failed allocation passes a text that needs none, and must get an Error.
   if (context.size() > std::string().capacity())
@@ -124,7 +125,7 @@ std::optional<std::string> Error::leader() const {
 
 Error detail::ErrorAccess::make(std::error_code code, std::string context, ErrorFacts facts) {
   Error error(code);
-  error.body_ = std::make_shared<ErrorBody>(ErrorBody{std::move(context), std::move(facts)});
+  error.body_ = detail::new_shared<ErrorBody>(ErrorBody{std::move(context), std::move(facts)});
   return error;
 }
 

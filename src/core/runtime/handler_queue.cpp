@@ -13,6 +13,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
 
@@ -61,7 +62,7 @@ struct HandlerQueue::State {
 
 Result<HandlerQueue> HandlerQueue::open() {
   detail::watch_forks();
-  auto state = std::make_shared<State>();
+  auto state = detail::new_shared<State>();
   if (detail::platform::open_notifier(state->descriptor, state->writer) == 0)
     return HandlerQueue(std::move(state));
   const int error = errno;
@@ -88,7 +89,7 @@ HandlerQueue::~HandlerQueue() {
 int HandlerQueue::descriptor() const noexcept { return state_->descriptor; }
 
 std::shared_ptr<void> HandlerQueue::adopt(std::shared_ptr<void> handler) const {
-  auto owner = std::make_shared<State::Owner>();
+  auto owner = detail::new_shared<State::Owner>();
   owner->state = state_;
   owner->handler.push_back(std::move(handler));
   return owner;

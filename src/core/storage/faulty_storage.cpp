@@ -15,6 +15,7 @@
 #include "storage/simulated_disk.hpp"
 #include "storage/simulated_file.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
 namespace {
@@ -313,7 +314,7 @@ Result<void> FaultyStorage::State::cut_power(const Dice& dice) {
 }
 
 FaultyStorage::FaultyStorage(std::shared_ptr<StorageBackend> inner)
-    : state_(std::make_shared<State>(std::move(inner))) {}
+    : state_(detail::new_shared<State>(std::move(inner))) {}
 
 FaultyStorage::~FaultyStorage() = default;
 
@@ -355,7 +356,7 @@ Result<void> FaultyStorage::copy_medium(PowerCut cut, StorageBackend& medium) co
 
 Result<std::shared_ptr<FaultyStorage>> FaultyStorage::copy_after_kill(
     std::shared_ptr<StorageBackend> inner) const {
-  auto copy = std::make_shared<FaultyStorage>(std::move(inner));
+  auto copy = detail::new_shared<FaultyStorage>(std::move(inner));
   const std::lock_guard power(state_->power);
   const std::lock_guard lock(state_->mutex);
   if (auto copied = state_->files.copy_to(copy->state_->files); !copied) return copied.error();

@@ -24,6 +24,7 @@
 #include "storage/posix_file.hpp"
 #include "storage/reader_lock.hpp"
 #include "storage/storage_name.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
 
@@ -294,7 +295,7 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
   if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
     full = full.parent_path();
   }
-  auto opened = std::make_shared<Directory>();
+  auto opened = new_shared<Directory>();
   opened->copy_on_write = platform::is_copy_on_write(fd.get());
   opened->fd = std::move(fd);
   opened->path = full.native();
@@ -307,7 +308,7 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
       synced = {};
     if (!synced) return synced.error();
   }
-  return std::shared_ptr<StorageBackend>(std::make_shared<FileStorage>(std::move(opened), made));
+  return std::shared_ptr<StorageBackend>(new_shared<FileStorage>(std::move(opened), made));
 }
 
 }  // namespace varve::inline v0

@@ -22,6 +22,7 @@
 #include "platform/platform.hpp"
 #include "storage/storage_name.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
 namespace {
@@ -364,7 +365,7 @@ class MemoryStorage final : public StorageBackend {
     auto found = names_.find(name);
     if (found == names_.end()) {
       if (mode != OpenMode::create) return missing(name, "open");
-      found = names_.emplace(std::string(name), std::make_shared<Node>()).first;
+      found = names_.emplace(std::string(name), detail::new_shared<Node>()).first;
     } else if (mode == OpenMode::create) {
       found->second->resize(0);
     }
@@ -420,11 +421,13 @@ class MemoryStorage final : public StorageBackend {
 
   mutable std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Node>, std::less<>> names_;
-  std::shared_ptr<std::atomic<LockState>> locked_ = std::make_shared<std::atomic<LockState>>();
+  std::shared_ptr<std::atomic<LockState>> locked_ = detail::new_shared<std::atomic<LockState>>();
 };
 
 }  // namespace
 
-std::shared_ptr<StorageBackend> make_memory_storage() { return std::make_shared<MemoryStorage>(); }
+std::shared_ptr<StorageBackend> make_memory_storage() {
+  return detail::new_shared<MemoryStorage>();
+}
 
 }  // namespace varve::inline v0

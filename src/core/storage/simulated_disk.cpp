@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {
@@ -109,7 +110,7 @@ void SimulatedDisk::NameChange::apply(Names& names) const {
 std::shared_ptr<Inode> SimulatedDisk::find(std::string_view name) {
   auto& inode = names_[std::string(name)];
   if (inode == nullptr) {
-    inode = std::make_shared<Inode>(std::string(name));
+    inode = new_shared<Inode>(std::string(name));
     durable_names_[std::string(name)] = inode;
   }
   return inode;
@@ -155,7 +156,7 @@ Result<std::unique_ptr<StorageFile>> SimulatedDisk::open(std::string_view name, 
 }
 
 Result<std::shared_ptr<Inode>> SimulatedDisk::add(std::string_view name) {
-  auto inode = std::make_shared<Inode>(std::string(name));
+  auto inode = new_shared<Inode>(std::string(name));
   names_[inode->name_] = inode;
   unsynced_.push_back({.from = {}, .to = inode->name_, .inode = inode});
   VARVE_TRY(track(*inode));
@@ -272,7 +273,7 @@ Result<std::shared_ptr<Inode>> SimulatedDisk::copy_tracked(Inode& inode, Storage
   SimulatedFile visible;
   VARVE_TRY(visible.load(seen));
   VARVE_TRY(visible.write_to(to, name));
-  auto copy = std::make_shared<Inode>(inode.name_);
+  auto copy = new_shared<Inode>(inode.name_);
   VARVE_TRY_ASSIGN(copy->reader_, to.open(name, OpenMode::read));
   copy->image_ = inode.image_;
   copy->tracked_ = true;

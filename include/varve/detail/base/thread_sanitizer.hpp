@@ -5,6 +5,11 @@
 // whatever the last owner of a shared_ptr frees.
 #pragma once
 
+#include <cstddef>
+#include <memory>
+#include <type_traits>
+#include <utility>
+
 // Only ELF linkers accept weak symbols that nothing defines.
 #if defined(__SANITIZE_THREAD__) || !defined(__ELF__)
 #define VARVE_ANNOTATE_ORDER 0
@@ -43,18 +48,66 @@ inline void annotate_acquire([[maybe_unused]] const void* atomic) noexcept {
 #endif
 }
 
-// Runs `release`, which frees what a reference count has shown to be unused.
-template <class Release>
-void release_as_last_owner(Release release) noexcept {
+// Hides the thread's accesses until the end of the scope, where something that the sanitizer cannot
+// see makes them safe.
+class UnseenAccesses {
+ public:
+  UnseenAccesses(const UnseenAccesses&) = delete;
+  UnseenAccesses& operator=(const UnseenAccesses&) = delete;
 #if VARVE_ANNOTATE_ORDER
-  if (tsan_ignore_begin != nullptr && tsan_ignore_end != nullptr) [[unlikely]] {
-    tsan_ignore_begin("", 0);
-    release();
-    tsan_ignore_end("", 0);
-    return;
+  UnseenAccesses() noexcept {
+    if (tsan_ignore_begin != nullptr) [[unlikely]]
+      tsan_ignore_begin("", 0);
   }
+  ~UnseenAccesses() {
+    if (tsan_ignore_end != nullptr) [[unlikely]]
+      tsan_ignore_end("", 0);
+  }
+#else
+  UnseenAccesses() noexcept = default;
 #endif
-  release();
+};
+
+// Destroys and frees what a reference count has shown to be unused.
+template <class T>
+struct LastOwnerAllocator {
+  using value_type = T;
+
+  LastOwnerAllocator() = default;
+  template <class U>
+  LastOwnerAllocator(const LastOwnerAllocator<U>& /*other*/) noexcept {}
+
+  T* allocate(std::size_t count) { return std::allocator<T>().allocate(count); }
+  void deallocate(T* memory, std::size_t count) noexcept {
+    [[maybe_unused]] const UnseenAccesses unseen;
+    std::allocator<T>().deallocate(memory, count);
+  }
+  template <class U>
+  void destroy(U* object) noexcept {
+    [[maybe_unused]] const UnseenAccesses unseen;
+    std::destroy_at(object);
+  }
+
+  friend bool operator==(LastOwnerAllocator /*a*/, LastOwnerAllocator /*b*/) noexcept {
+    return true;
+  }
+};
+
+// The core's replacement for std::make_shared.
+template <class T, class... Args>
+std::shared_ptr<T> new_shared(Args&&... args) {
+  return std::allocate_shared<T>(LastOwnerAllocator<std::remove_const_t<T>>(),
+                                 std::forward<Args>(args)...);
+}
+
+// The same for the result of `new`, where the constructor is private.
+template <class T>
+std::shared_ptr<T> own_shared(T* object) {
+  const auto destroy = [](T* unused) noexcept {
+    [[maybe_unused]] const UnseenAccesses unseen;
+    delete unused;
+  };
+  return std::shared_ptr<T>(object, destroy, LastOwnerAllocator<T>());
 }
 
 }  // namespace varve::inline v0::detail

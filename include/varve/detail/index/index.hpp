@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
@@ -222,7 +223,7 @@ class SealedIndex {
     auto mapping = (*file)->map(static_cast<std::size_t>(*size), MapMode::read);
     if (!mapping || (*mapping)->size() < *size) return nullptr;
     if (!(*mapping)->populate({0}, {*size})) return nullptr;
-    auto index = std::make_shared<SealedIndex>();
+    auto index = new_shared<SealedIndex>();
     index->mapping_ = *std::move(mapping);
     return index->check(static_cast<std::size_t>(*size), of) ? index : nullptr;
   }

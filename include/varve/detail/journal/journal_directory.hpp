@@ -14,6 +14,7 @@
 
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/staged_log.hpp"
 #include "varve/detail/journal/stored_journal.hpp"
 #include "varve/detail/recovery/recovery.hpp"
@@ -72,7 +73,7 @@ class JournalDirectory {
     std::unique_lock lock(reader_mutex_);
     if (!reader_) {
       VARVE_TRY_ASSIGN(Log log, read_journal_log(storage_));
-      reader_ = std::make_shared<const Log>(std::move(log));
+      reader_ = new_shared<const Log>(std::move(log));
     }
     const std::shared_ptr<const Log> reader = reader_;
     lock.unlock();
@@ -170,7 +171,7 @@ class JournalDirectory {
   // Writes and syncs all files of the log but its manifest, which it returns.
   template <class Fill>
   Result<Manifest> stage_log(Offset first, const Fill& fill) {
-    const auto staged = std::make_shared<StagedLog>(storage_);
+    const auto staged = new_shared<StagedLog>(storage_);
     VARVE_TRY_ASSIGN(Log log, open_log(staged, first));
     VARVE_TRY(fill([&](const JournalRecord& record) { return append(log, record); }));
     VARVE_TRY(log.close());
@@ -189,7 +190,7 @@ class JournalDirectory {
     options.reserve_bytes = 16u << 10;
     options.background = Background::manual;
     options.environment = environment_;
-    return Log::open(std::make_shared<LockedStorage>(storage), std::move(options));
+    return Log::open(new_shared<LockedStorage>(storage), std::move(options));
   }
 
   static Result<Metrics> close_log(Log& log) {

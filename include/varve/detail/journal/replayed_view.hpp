@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/replay.hpp"
 #include "varve/forwarding_storage.hpp"
 
@@ -48,8 +49,7 @@ struct ReplayedView {
     VARVE_TRY_ASSIGN(auto copies, frames.complete_in_memory(*storage));
     ReplayedView view{storage, frames.damage(), frames.lease()};
     if (copies)
-      view.storage =
-          std::make_shared<CompletedStorage>(storage, std::move(frames), std::move(copies));
+      view.storage = new_shared<CompletedStorage>(storage, std::move(frames), std::move(copies));
     return view;
   }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/options.hpp"
 
@@ -52,7 +53,7 @@ class Policies {
 
   void set_compaction(std::optional<Compaction> compaction) {
     std::shared_ptr<const Compaction> other;  // the old hooks are destroyed outside the lock
-    if (compaction) other = std::make_shared<const Compaction>(*std::move(compaction));
+    if (compaction) other = new_shared<const Compaction>(*std::move(compaction));
     const std::lock_guard lock(mutex_);
     compaction_.swap(other);
     update_derived();

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -181,7 +182,7 @@ class Surveyor {
 
   // The index that closing wrote, or one made by walking the frames.
   Result<void> load_index(TailSegment& segment) {
-    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
+    segment.index = new_shared<GrowingIndex>(options_.index_interval_bytes);
     const auto stored =
         SealedIndex::load(storage_, index_name({segment.meta.base_offset}),
                           {found_.manifest.log, segment.meta.id, segment.meta.end_position});
@@ -261,7 +262,7 @@ class Surveyor {
   Result<void> scan_segments(const TailStart& start) {
     std::uint64_t sequence = start.end.next_sequence;
     for (TailSegment& segment : found_.tail) {
-      segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
+      segment.index = new_shared<GrowingIndex>(options_.index_interval_bytes);
       ScanOptions options;
       options.index = segment.index.get();
       options.live = !writing_;
@@ -322,7 +323,7 @@ class Surveyor {
   }
 
   Result<void> scan_to_far_end(TailSegment& segment) {
-    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
+    segment.index = new_shared<GrowingIndex>(options_.index_interval_bytes);
     ScanOptions options;
     options.index = segment.index.get();
     options.index_after = true;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/segment_file.hpp"
@@ -113,7 +114,7 @@ class Segment {
  private:
   // Indexes the frames up to the first damage. Readers find the later ones by walking.
   Result<void> rebuild_index(std::uint32_t interval) {
-    auto rebuilt = std::make_shared<GrowingIndex>(interval);
+    auto rebuilt = new_shared<GrowingIndex>(interval);
     MappedSource source = file_->source(end());
     ScanOptions options;
     options.stop = meta_.end_position;

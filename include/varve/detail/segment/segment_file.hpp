@@ -77,22 +77,12 @@ struct SegmentFile {
   std::unique_ptr<BlockSums> block_sums{};       // of it
   SegmentHeader header{};
 
-  ~SegmentFile() {
-    release_as_last_owner([this]() noexcept {
-      block_sums.reset();
-      populated.reset();
-      mapping.reset();
-      file.reset();
-      std::string().swap(name);
-    });
-  }
-
   // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
   // given.
   static Result<std::shared_ptr<SegmentFile>> open(StorageBackend& storage, std::string name,
                                                    OpenMode mode, LogId log,
                                                    std::optional<std::uint64_t> id) {
-    auto segment = std::make_shared<SegmentFile>();
+    auto segment = new_shared<SegmentFile>();
     VARVE_TRY_ASSIGN(segment->file, storage.open(name, mode));
     std::array<std::byte, segment_header_bytes> block{};
     VARVE_TRY_ASSIGN(const std::size_t size, segment->file->read_at({0}, block));

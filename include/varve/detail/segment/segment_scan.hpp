@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/control_frame.hpp"
@@ -355,6 +356,9 @@ class Scanner {
 inline Result<SegmentScan> scan_segment(ByteSource& source, const SegmentFile& file,
                                         std::uint64_t size, const SegmentState& start,
                                         const ScanOptions& options) {
+  // In memory storage, a writer stores at the same addresses. Checksums validate what is read.
+  std::optional<UnseenAccesses> unseen;
+  if (options.live) unseen.emplace();
   return Scanner(source, file, size, start, options).run();
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -41,7 +42,7 @@ class SegmentWriter {
                                                         std::uint32_t reserve_bytes = 0,
                                                         const PageShape& first_pages = {},
                                                         const OldBytes& old = {}) {
-    auto file = std::make_shared<SegmentFile>();
+    auto file = new_shared<SegmentFile>();
     file->name = spare_name;
     file->header = header;
     VARVE_TRY_ASSIGN(file->file,
@@ -52,9 +53,8 @@ class SegmentWriter {
     store_segment_header(block.data(), header);
     VARVE_TRY(file->file->write_at({0}, block));
     VARVE_TRY(file->map(header.capacity, MapMode::read_write));
-    auto writer = std::shared_ptr<SegmentWriter>(
-        new SegmentWriter(file, {segment_header_bytes},
-                          std::make_shared<GrowingIndex>(index_interval), reserve_bytes));
+    auto writer = own_shared(new SegmentWriter(
+        file, {segment_header_bytes}, new_shared<GrowingIndex>(index_interval), reserve_bytes));
     VARVE_TRY(writer->space_.make_first_ready(reserved, first_pages, old));
     // With the zeros of the populated pages, so that the first flush of records has only those to
     // write.
@@ -70,7 +70,7 @@ class SegmentWriter {
                                                        std::uint32_t reserve_bytes = 0) {
     if (!can_go_on(file->header, state.position)) return damage_error(file->name, no_room_to_go_on);
     VARVE_TRY(file->map(file->header.capacity, MapMode::read_write));
-    auto writer = std::shared_ptr<SegmentWriter>(
+    auto writer = own_shared(
         new SegmentWriter(std::move(file), state.position, std::move(index), reserve_bytes));
     writer->continue_at(meta, state);
     return writer;
@@ -80,7 +80,7 @@ class SegmentWriter {
   // nothing left to do.
   std::shared_ptr<SegmentWriter> rewind(const SegmentMeta& meta, const SegmentState& state,
                                         std::shared_ptr<GrowingIndex> index) {
-    auto writer = std::shared_ptr<SegmentWriter>(
+    auto writer = own_shared(
         new SegmentWriter(file_, state.position, std::move(index), space_.reserve_bytes()));
     writer->continue_at(meta, state);
     writer->space_.take_over(space_);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "varve/detail/base/mutex.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/state/log_version.hpp"
 #include "varve/detail/state/room.hpp"
 #include "varve/detail/state/truncations.hpp"
@@ -86,8 +87,8 @@ class CurrentVersion {
     explicit Roll(CurrentVersion& current)
         : current_(&current),
           base_(current.get()),
-          next_(std::make_shared<LogVersion>(*base_)),
-          list_(std::make_shared<SegmentList>(*base_->segments)) {
+          next_(new_shared<LogVersion>(*base_)),
+          list_(new_shared<SegmentList>(*base_->segments)) {
       list_->sealed.make_room();
       next_->rolled.reserve(next_->rolled.size() + 1);
     }
@@ -132,7 +133,7 @@ class CurrentVersion {
   Watermarks& marks_;
   Room* const room_;
   mutable Mutex mutex_;
-  Pointer version_ VARVE_GUARDED_BY(mutex_) = std::make_shared<LogVersion>();
+  Pointer version_ VARVE_GUARDED_BY(mutex_) = new_shared<LogVersion>();
   std::atomic<std::uint64_t> number_{0};
   std::atomic<std::size_t> rolled_{0};
   std::atomic<std::uint64_t> bytes_{0};

@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/segment_list.hpp"
@@ -25,8 +26,8 @@ struct RolledSegment {
 // no rolled file open.
 struct LogVersion {
   // The manifest without its segments. This includes the start, the epochs and the checkpoint.
-  std::shared_ptr<const ManifestFacts> facts = std::make_shared<ManifestFacts>();
-  std::shared_ptr<const SegmentList> segments = std::make_shared<SegmentList>();
+  std::shared_ptr<const ManifestFacts> facts = new_shared<ManifestFacts>();
+  std::shared_ptr<const SegmentList> segments = new_shared<SegmentList>();
   // The last ones of `segments->sealed`, oldest first.
   std::vector<RolledSegment> rolled{};
   // The manifest's entry for the segment after the sealed ones, if it has one.
@@ -40,9 +41,9 @@ struct LogVersion {
       version.tail = sealed.back();
       sealed = sealed.first(sealed.size() - 1);
     }
-    version.facts = std::make_shared<ManifestFacts>(manifest);
+    version.facts = new_shared<ManifestFacts>(manifest);
     version.segments =
-        std::make_shared<SegmentList>(SegmentList{SegmentTable(sealed), std::move(active)});
+        new_shared<SegmentList>(SegmentList{SegmentTable(sealed), std::move(active)});
     return version;
   }
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/state/log_version.hpp"
 
@@ -149,9 +150,9 @@ inline SegmentList apply_segments(const SegmentList& list, const VersionEdit& ed
 // Returns the version after the edit. Segments that were rolled since it was made stay rolled.
 inline LogVersion apply_edit(const LogVersion& version, const VersionEdit& edit) {
   LogVersion next = version;
-  next.facts = std::make_shared<ManifestFacts>(apply_facts(*version.facts, edit));
+  next.facts = new_shared<ManifestFacts>(apply_facts(*version.facts, edit));
   if (edit.moves_end || edit.start || !edit.added.empty())
-    next.segments = std::make_shared<SegmentList>(apply_segments(*version.segments, edit));
+    next.segments = new_shared<SegmentList>(apply_segments(*version.segments, edit));
   if (edit.moves_end) {
     next.rolled.clear();
     next.tail = edit.reopened ? std::optional(edit.reopened->meta) : std::nullopt;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
@@ -121,10 +122,10 @@ class VersionSet {
   void forget_dropped(const std::vector<DroppedSegment>& gone) {
     for (const DroppedSegment& one : gone) core.free_files.confirm(one.id);
     const MutexLock lock(locks.manifest);
-    auto facts = std::make_shared<ManifestFacts>(*core.current.facts());
+    auto facts = new_shared<ManifestFacts>(*core.current.facts());
     facts->forget_dropped(gone);
     const auto base = current();
-    publish({}, base, std::make_shared<LogVersion>(*base), facts, {});
+    publish({}, base, new_shared<LogVersion>(*base), facts, {});
     if (on_stored_) on_stored_(*facts);
   }
 
@@ -167,10 +168,10 @@ class VersionSet {
       return Error(std::make_error_code(std::errc::resource_unavailable_try_again));
 
     // Everything is allocated before the commit point.
-    const auto next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+    const auto next = new_shared<LogVersion>(apply_edit(*base, edit));
     Manifest manifest = next->manifest();
     manifest.truncating = edit.cuts_files;
-    const auto facts = std::make_shared<ManifestFacts>();
+    const auto facts = new_shared<ManifestFacts>();
     Changes changes{
         {}, edit.removed, base->facts->start_offset, manifest.start_offset, core.marks.end.load()};
     for (const RolledSegment& one : edit.sealed) changes.sealed.push_back(one.meta);
@@ -196,7 +197,7 @@ class VersionSet {
       next->facts = facts;
       if (core.current.publish(base.get(), next, bounds)) return;
       base = current();
-      next = std::make_shared<LogVersion>(apply_edit(*base, edit));
+      next = new_shared<LogVersion>(apply_edit(*base, edit));
     }
   }
 
@@ -244,8 +245,8 @@ class VersionSet {
       VARVE_TRY(store(manifest, /*may_reclaim=*/true, /*frees_space=*/true));
       if (!edit.reopened) return {};
       VARVE_TRY_ASSIGN(changes.reopened, reopen(*edit.reopened));
-      next.segments = std::make_shared<SegmentList>(SegmentList{
-          next.segments->sealed, std::make_shared<ActiveView>(view_of(changes.reopened))});
+      next.segments = new_shared<SegmentList>(
+          SegmentList{next.segments->sealed, new_shared<ActiveView>(view_of(changes.reopened))});
       return {};
     });
   }
