@@ -56,15 +56,20 @@ void give_main_thread_cores(pthread_t thread) noexcept {
   (void)::pthread_setaffinity_np(thread, size, wanted.data());
 }
 
+// musl's sched_getscheduler() always fails.
+int scheduling_policy(pid_t thread) noexcept {
+  return static_cast<int>(::syscall(SYS_sched_getscheduler, thread)) & ~SCHED_RESET_ON_FORK;
+}
+
+int nice_value(pid_t thread) noexcept {
+  return ::getpriority(PRIO_PROCESS, static_cast<id_t>(thread));
+}
+
 void give_main_thread_policy(pthread_t thread) noexcept {
-  // musl's sched_getscheduler() always fails.
-  const auto policy_of = [](pid_t id) {
-    return static_cast<int>(::syscall(SYS_sched_getscheduler, id)) & ~SCHED_RESET_ON_FORK;
-  };
-  const int wanted = policy_of(::getpid());
+  const int wanted = scheduling_policy(::getpid());
   const bool is_ordinary = wanted == SCHED_OTHER || wanted == SCHED_BATCH || wanted == SCHED_IDLE;
   const sched_param no_priority{};
-  if (is_ordinary && wanted != policy_of(0))
+  if (is_ordinary && wanted != scheduling_policy(0))
     (void)::pthread_setschedparam(thread, wanted, &no_priority);
 }
 
@@ -130,13 +135,18 @@ void give_process_cores_and_policy(pthread_t thread) noexcept {
 // On Linux both belong to a thread, and the id of the process is that of its main thread.
 void take_process_priorities() noexcept {
   const pid_t main_thread = ::getpid();
-  const int nice_value = ::getpriority(PRIO_PROCESS, static_cast<id_t>(main_thread));
-  if (nice_value != ::getpriority(PRIO_PROCESS, 0))
-    (void)::setpriority(PRIO_PROCESS, 0, nice_value);
+  if (const int wanted = nice_value(main_thread); wanted != nice_value(0))
+    (void)::setpriority(PRIO_PROCESS, 0, wanted);
   constexpr int one_thread = 1;  // IOPRIO_WHO_PROCESS
   const long io_priority = ::syscall(SYS_ioprio_get, one_thread, main_thread);
   if (io_priority >= 0 && io_priority != ::syscall(SYS_ioprio_get, one_thread, 0))
     (void)::syscall(SYS_ioprio_set, one_thread, 0, io_priority);
+}
+
+bool is_below_process_priority() noexcept {
+  const pid_t main_thread = ::getpid();
+  return nice_value(0) > nice_value(main_thread) ||
+         (scheduling_policy(0) == SCHED_IDLE && scheduling_policy(main_thread) != SCHED_IDLE);
 }
 
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,

@@ -38,6 +38,9 @@ void name_thread(pthread_t thread, const char* name) noexcept;
 void give_process_cores_and_policy(pthread_t thread) noexcept;
 void take_process_priorities() noexcept;
 
+// Whether the caller's priority is below the main thread's. Only privileged threads can undo that.
+bool is_below_process_priority() noexcept;
+
 // Sleeps if `word` has `value`, until wake() or spuriously. Returns false at the deadline.
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept;

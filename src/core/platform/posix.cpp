@@ -97,6 +97,7 @@ void name_thread([[maybe_unused]] pthread_t thread, [[maybe_unused]] const char*
 // On macOS, threads cannot be pinned, and the nice value belongs to the process.
 void give_process_cores_and_policy(pthread_t /*thread*/) noexcept {}
 void take_process_priorities() noexcept {}
+bool is_below_process_priority() noexcept { return false; }
 
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept {

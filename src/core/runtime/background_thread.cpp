@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "platform/platform.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/per_process.hpp"
 #include "varve/detail/base/service_thread.hpp"
@@ -219,6 +220,8 @@ constexpr std::array kinds{KindOfThread{"varve-ahead", 2}, KindOfThread{"varve-r
 struct Workers {
   std::mutex mutex{};
   std::array<std::weak_ptr<Worker>, kinds.size()> running{};
+  // Started by callers of low priority. They may have to keep it, so other callers do not use them.
+  std::array<std::weak_ptr<Worker>, kinds.size()> demoted{};
 };
 
 }  // namespace
@@ -228,7 +231,9 @@ bool BackgroundThread::calls_this() noexcept { return is_background_thread; }
 Result<std::shared_ptr<BackgroundThread>> BackgroundThread::shared(Kind kind) {
   auto& ours = per_process<Workers>();
   const std::lock_guard lock(ours.mutex);
-  auto& running = ours.running[static_cast<std::size_t>(kind)];
+  const auto index = static_cast<std::size_t>(kind);
+  const bool demotes = ours.running[index].expired() && platform::is_below_process_priority();
+  auto& running = (demotes ? ours.demoted : ours.running)[index];
   if (auto worker = running.lock()) return std::shared_ptr<BackgroundThread>(std::move(worker));
   const KindOfThread& wanted = kinds[static_cast<std::size_t>(kind)];
   auto worker = new_shared<Worker>(wanted.name, wanted.threads_max);

@@ -160,23 +160,25 @@ bool install_handler() noexcept {
     keep_lock_through_forks();
     system_page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
   }
-  const struct sigaction previous = current_sigbus_action();
+  struct sigaction previous = current_sigbus_action();
+  // varve's own handler is installed again, because signal(SIGBUS, saved) loses its flags.
+  if (const auto entry = std::ranges::find(sigbus_entries, previous.sa_sigaction);
+      entry != sigbus_entries.end())
+    previous = replaced_handlers[static_cast<std::size_t>(entry - sigbus_entries.begin())].action;
   const auto is_previous = [&](const struct sigaction& known) {
     return known.sa_handler == previous.sa_handler && known.sa_flags == previous.sa_flags;
   };
   std::size_t index = 0;
   while (index < replaced_handler_count && !is_previous(replaced_handlers[index].action)) ++index;
-  if (!is_own_handler(previous)) {
-    if (index == replaced_handlers_max) return false;
-    if (index == replaced_handler_count)
-      replaced_handlers[replaced_handler_count++].action = previous;
-    replaced_handlers[index].spent = false;
-    struct sigaction action {};
-    action.sa_sigaction = sigbus_entries[index];
-    action.sa_mask = previous.sa_mask;
-    action.sa_flags = SA_SIGINFO | SA_ONSTACK | (previous.sa_flags & (SA_RESTART | SA_NODEFER));
-    ::sigaction(SIGBUS, &action, nullptr);
-  }
+  if (index == replaced_handlers_max) return false;
+  if (index == replaced_handler_count)
+    replaced_handlers[replaced_handler_count++].action = previous;
+  replaced_handlers[index].spent = false;
+  struct sigaction action {};
+  action.sa_sigaction = sigbus_entries[index];
+  action.sa_mask = previous.sa_mask;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK | (previous.sa_flags & (SA_RESTART | SA_NODEFER));
+  ::sigaction(SIGBUS, &action, nullptr);
   warns_if_replaced = true;
   return true;
 }
