@@ -94,6 +94,11 @@ if(NOT VARVE_TEST_FOLDERS OR "lifetimes" IN_LIST VARVE_TEST_FOLDERS)
   add_subdirectory(lifetimes)
 endif()
 
+if(VARVE_PLATFORM STREQUAL "linux" AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize"
+   AND (NOT VARVE_TEST_FOLDERS OR "hosts" IN_LIST VARVE_TEST_FOLDERS))
+  add_subdirectory(hosts)
+endif()
+
 find_package(Catch2 REQUIRED)
 include(Catch)
 

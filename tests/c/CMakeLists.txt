@@ -53,7 +53,7 @@ else()
 endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
-foreach(part IN ITEMS package package_asyncio package_queue package_scans)
+foreach(part IN ITEMS package package_asyncio package_queue package_scans package_signals)
   varve_c_test(
     "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
     VARVE_C_LIBRARY=$<TARGET_FILE:${library}>

@@ -166,6 +166,20 @@ static void a_logger_receives_the_events_of_its_level(void) {
   CHECK(found == 1);
 }
 
+static void thread_started(void* context, const char* name) {
+  if (strcmp(name, context) == 0) send_number(1);
+}
+
+static void a_new_thread_calls_the_hook(void) {
+  static char wanted[] = "varve-record";
+  OK(varve_set_thread_hook(thread_started, wanted));
+  varve_log* log = open_log(NULL);
+  CHECK(received() == 1);
+  OK(varve_close(log));
+  OK(varve_set_thread_hook(NULL, NULL));
+  OK(varve_close(open_log(NULL)));
+}
+
 static const struct test_case cases[] = {
     CASE(asynchronous_appends_are_copied_and_complete_in_order),
     CASE(a_watch_reports_records_and_a_shutdown_unless_cancelled),
@@ -174,6 +188,7 @@ static const struct test_case cases[] = {
     CASE(a_subscription_delivers_until_its_handler_ends_it),
     CASE(a_subscription_restores_the_checkpoint_first),
     CASE(a_logger_receives_the_events_of_its_level),
+    CASE(a_new_thread_calls_the_hook),
 };
 
 int main(int argc, char** argv) {

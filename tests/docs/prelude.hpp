@@ -1,6 +1,8 @@
 // What the documentation's code takes from the program that surrounds it.
 #pragma once
 
+#include <sched.h>
+
 #include <string>
 #include <string_view>
 #include <vector>
