@@ -84,12 +84,42 @@ TEST_CASE("system sync: an append waits for its bytes and for the name of their 
   CHECK(was_synced(segment));
 }
 
+TEST_CASE("system sync: overlayfs hides fast_commit and the mappings of a file", "[log][linux]") {
+  const TempDir directory;
+  test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
+    const test::Ext4 disk(directory.path() / "image", directory.path() / "mount");
+    if (!test::leave_mounts() || !disk.make("16M", "-O fast_commit") || !disk.mount())
+      return test::cannot_mount;
+    std::string options;
+    for (const char* name : {"lowerdir", "upperdir", "workdir"}) {
+      std::filesystem::create_directory(disk.path() / name);
+      options += (options.empty() ? "" : ",") + (name + ("=" + (disk.path() / name).string()));
+    }
+    const auto merged = directory.path() / "merged";
+    std::filesystem::create_directory(merged);
+    if (::mount("overlay", merged.c_str(), "overlay", 0, options.c_str()) != 0)
+      return test::cannot_mount;
+    const auto storage = open_file_storage(merged, false).value();
+    const auto file = storage->open("file", OpenMode::create).value();
+    forget_synced();
+    if (!file->write_at({0}, bytes("new")) || !file->sync() || !was_synced(merged)) return 1;
+    return file->resize_if_exclusive(0).has_value() ? 2 : 0;
+  });
+  const int status = child.wait();
+  if (status == test::cannot_mount) {
+    WARN("skipped: this needs root, a loop device, mkfs.ext4 and overlayfs");
+    return;
+  }
+  CHECK(status == 0);
+}
+
 TEST_CASE("system sync: where ext4 may have fast_commit, a file's sync forces a full commit",
           "[log][linux]") {
   const TempDir directory;
   const bool fast_commit = GENERATE(true, false);
   const bool old_kernel = GENERATE(true, false);
-  const std::string hidden = GENERATE(as<std::string>{}, "", "/sys", "/proc/fs");  // as in a hardened service
+  const std::string hidden =
+      GENERATE(as<std::string>{}, "", "/sys", "/proc/fs");  // as in a hardened service
   if (!old_kernel && !hidden.empty()) return;
   CAPTURE(fast_commit, old_kernel, hidden);
   test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {

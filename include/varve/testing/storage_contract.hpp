@@ -190,6 +190,26 @@ inline void check_bytes(StorageBackend& storage) {
     write_text(*file, 50'000, "again");
     CHECK(read_text(*file, 50'000, 5) == "again");
   }
+  SECTION("rule erase: what is erased is zero, and the file as long as before") {
+    const auto file = make_file(storage, "a", std::string(20'000, 'x'));
+    REQUIRE(file->erase({4'096}, {16'384}));
+    CHECK(read_text(*file, 0, 30'000) ==
+          std::string(4'096, 'x') + std::string(12'288, '\0') + std::string(3'616, 'x'));
+  }
+  SECTION("rule exclusive: a file that has another user is not shortened") {
+    const auto file = make_file(storage, "a", "hello");
+    {
+      auto other = storage.open("a", OpenMode::read);
+      REQUIRE(other);
+      CHECK_FALSE(file->resize_if_exclusive(2).value_or(false));
+      const auto mapping = (*other)->map(5, MapMode::read);
+      other->reset();
+      CHECK_FALSE(file->resize_if_exclusive(2).value_or(false));
+    }
+    CHECK(size_of(*file) == 5);
+    const bool resized = file->resize_if_exclusive(2).value_or(false);
+    CHECK(size_of(*file) == (resized ? 2U : 5U));
+  }
   SECTION("rule write-out: writing out changes nothing that is read, and leaves the rest to sync") {
     const std::string content(3'000'000, 'x');
     const auto file = make_file(storage, "a", content);

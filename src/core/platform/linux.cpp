@@ -1,4 +1,5 @@
 // The platform layer for Linux, with glibc or musl.
+#include <dirent.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <sched.h>
@@ -84,31 +85,52 @@ std::optional<bool> has_fast_commit_feature(int fd) noexcept {
   return (parameters[compatible_features] & fast_commit) != 0;
 }
 
-// The file system's statistics of fast commits are all zero without that feature. A service's
-// sandbox may hide them.
-std::optional<bool> has_counted_fast_commits(int fd) noexcept {
-  struct stat status {};
-  if (::fstat(fd, &status) != 0) return std::nullopt;
+// An ext4's statistics of fast commits are all zero without that feature. A service's sandbox may
+// hide them.
+std::optional<bool> has_counted_fast_commits(const char* device) noexcept {
   std::array<char, 128> path{};
-  std::array<char, 1024> text{};
-  (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
-                      minor(status.st_dev));
-  if (::readlink(path.data(), text.data(), text.size() - 1) <= 0) return std::nullopt;
-  const char* const device = std::strrchr(text.data(), '/');
-  if (device == nullptr) return std::nullopt;
-  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4%.64s/fc_info", device);
+  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/fc_info", device);
   const int file = ::open(path.data(), O_RDONLY | O_CLOEXEC);
   if (file < 0) {
     if (errno != ENOENT) return std::nullopt;
     // Linux before 5.10 has neither the feature nor that file, but it has the one beside it.
-    (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4%.64s/options", device);
+    (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/options", device);
+    struct stat status {};
     return ::stat(path.data(), &status) == 0 ? std::optional(false) : std::nullopt;
   }
+  std::array<char, 1024> text{};
   const ssize_t size = ::read(file, text.data(), text.size());
   ::close(file);
   if (size <= 0) return std::nullopt;
   const std::string_view counts(text.data(), static_cast<std::size_t>(size));
   return counts.find_first_of("123456789") != std::string_view::npos;
+}
+
+std::optional<bool> has_counted_fast_commits(int fd) noexcept {
+  struct stat status {};
+  if (::fstat(fd, &status) != 0) return std::nullopt;
+  std::array<char, 128> path{};
+  std::array<char, 1024> target{};
+  (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
+                      minor(status.st_dev));
+  if (::readlink(path.data(), target.data(), target.size() - 1) <= 0) return std::nullopt;
+  const char* const device = std::strrchr(target.data(), '/');
+  return device != nullptr ? has_counted_fast_commits(device + 1) : std::nullopt;
+}
+
+// For overlayfs, which does not reveal the file system below it.
+std::optional<bool> any_ext4_has_fast_commits() noexcept {
+  DIR* const devices = ::opendir("/proc/fs/ext4");
+  if (devices == nullptr) {
+    struct stat status {};
+    const bool has_no_ext4 = errno == ENOENT && ::stat("/proc/fs/nfsd", &status) == 0;
+    return has_no_ext4 ? std::optional(false) : std::nullopt;  // Linux always makes that directory
+  }
+  std::optional<bool> found = false;
+  for (const dirent* one = nullptr; found == false && (one = ::readdir(devices)) != nullptr;)
+    if (one->d_name[0] != '.') found = has_counted_fast_commits(&one->d_name[0]);
+  ::closedir(devices);
+  return found;
 }
 
 }  // namespace
@@ -259,8 +281,10 @@ bool is_copy_on_write(int fd) noexcept {
 
 std::optional<bool> has_fast_commit(int fd) noexcept {
   constexpr std::uint32_t ext4 = 0xEF53;
+  constexpr std::uint32_t overlayfs = 0x794C7630;
   struct statfs status {};
   if (::fstatfs(fd, &status) != 0) return std::nullopt;
+  if (static_cast<std::uint32_t>(status.f_type) == overlayfs) return any_ext4_has_fast_commits();
   if (static_cast<std::uint32_t>(status.f_type) != ext4) return false;
   const std::optional<bool> feature = has_fast_commit_feature(fd);
   return feature ? feature : has_counted_fast_commits(fd);
