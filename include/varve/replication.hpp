@@ -56,4 +56,10 @@ struct ReplicaPosition {
   Offset needed{};
 };
 
+// The result of Replicator::open_reader_at_start.
+struct OpenedReader {
+  Offset offset{};      // where the reader resumes
+  bool is_new = false;  // that call has added the name
+};
+
 }  // namespace varve::inline v0

@@ -232,6 +232,10 @@ class ReplicaLog {
   // does not wait for the disk.
   virtual void set_positions(std::span<const ReplicaPosition> /*positions*/) {}
 
+  // The committed records that will be deleted once release() allows it. The range begins at the
+  // log's start offset. Any thread; does not wait for the disk.
+  virtual OffsetRange expired() const noexcept { return {}; }
+
  protected:
   ~ReplicaLog() = default;
 
@@ -388,6 +392,13 @@ class Replicator {
   // Succeeds if there is no such name.
   virtual Result<void> remove_reader(std::string_view /*name*/) {
     return unsupported("named readers");
+  }
+  // Like open_reader(), but the replicator chooses where a new name begins: at `local_start`, or
+  // later if other replicas have deleted more. The default calls open_reader().
+  virtual Result<OpenedReader> open_reader_at_start(std::string_view name, Offset local_start) {
+    const auto offset = open_reader(name, local_start);
+    if (!offset) return offset.error();
+    return OpenedReader{*offset, *offset == local_start};
   }
 
  private:

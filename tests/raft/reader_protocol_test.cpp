@@ -4,6 +4,7 @@
 #include <string>
 
 #include "outcome.hpp"
+#include "raft/protocol/envelope.hpp"
 #include "script.hpp"
 #include "support/paths.hpp"
 
@@ -178,6 +179,78 @@ TEST_CASE("readers: a user whose replica gets no records loses its name", "[raft
   CHECK_FALSE(is_in_use());
 }
 
+TEST_CASE("readers: only a forwarding user keeps its name through an election", "[raft][readers]") {
+  Script script;
+  script.forwards = GENERATE(false, true);
+  script.restart();
+  const std::uint64_t term = script.be_elected();
+  script.finish_storing();
+  script.handle(2, AppendResult{term, 0, script.replica->tail().last_index()});
+  script.handle(2, ReaderReport{.table = {1, 1, {{"w", 1, script.self, 5, 0, 0}}}});
+  REQUIRE(result_of_call<Offset>([&](auto done) { script.replica->open_reader("w", {}, done); }));
+  const auto is_in_use = [&] {
+    script.handle(3, AskReader{9, "w"});
+    return script.last<ReaderReport>(3).value().in_use;
+  };
+  CHECK(is_in_use());
+  CHECK(fails_with(
+      result_of_call<Offset>([&](auto done) { script.replica->remove_reader("w", done); }),
+      Errc::locked, {"self"}));
+  const std::uint64_t last = script.replica->tail().last_index();
+  script.handle(2, RequestVote{term + 1, last, term, true, false});
+  REQUIRE(script.replica->leader_id() == 0);
+  CHECK(is_in_use() == script.forwards);
+  script.handle(2, AppendEntries{term + 1, last, term, last});
+  CHECK(is_in_use() == script.forwards);
+}
+
+TEST_CASE("readers: the leader chooses where a new name starts", "[raft][readers]") {
+  Leading leader;
+  for (int i = 0; i < 5; ++i) leader.script.append("job");
+  leader.commit();
+  REQUIRE(leader.script.log->truncate_prefix(Offset{3}));
+  const std::uint64_t at_start = GENERATE(0u, 1u);
+  leader.script.handle(2, ChangeReader{.name = "w",
+                                       .owner = 5,
+                                       .offset = 1,
+                                       .sequence = at_start,
+                                       .upgraded = {leader.script.self, 2, 3}});
+  leader.commit();
+  CHECK(leader.position() == (at_start == 1 ? 3 : 1));
+}
+
+// A leader of release 0.4 stores the offset that it is sent.
+TEST_CASE("readers: a follower catches up before it adds a name", "[raft][readers]") {
+  Script script;
+  script.forwards = true;
+  script.restart();
+  script.handle(2, AppendEntries{2, 1, 1, 1});
+  script.finish_storing();
+  script.replica->open_reader_at_start("new", [](const Result<OpenedReader>&) {});
+  const auto reply = [&] {
+    script.handle(2, ReaderReport{script.last<AskReader>(2).value().nonce, false, true, example});
+  };
+  const auto confirm = [&] {
+    reply();
+    script.handle(2, ForwardingOpened{2, script.last<OpenForwarding>(2).value().nonce, 1});
+    const std::uint64_t sequence = script.last<Forward>(2).value().sequence;
+    script.handle(2, Forwarded{2, 1, sequence, ForwardOutcome::done, 7, 7});
+    reply();
+  };
+  confirm();
+  CHECK_FALSE(script.last<ChangeReader>(2));
+
+  script.handle(2, InstallSnapshot{2, 10, 2, 1, script.founders});
+  script.finish_storing();
+  for (int i = 0; i < 9; ++i) {  // a source without entries repeats its reply
+    script.handle(2, Forgotten{10, 7, 2, 1, script.founders, 0, {}, example});
+    script.finish_storing();
+  }
+  script.handle(2, AppendEntries{2, 10, 2, 10});
+  confirm();
+  CHECK(script.last<ChangeReader>(2).value().offset == 7);
+}
+
 TEST_CASE("readers: a table that cannot be persisted is ignored", "[raft][readers]") {
   CHECK(example.encoded_bytes() == encode(example).size());
   Script script;
@@ -333,6 +406,30 @@ TEST_CASE("readers: the table and a run of its entries are bounded", "[raft][rea
   CHECK(table.run_bytes < 300);
 }
 
+std::string hex_line(const std::vector<std::byte>& encoded) {
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string hex;
+  for (const std::byte one : encoded) {
+    const auto byte = std::to_integer<std::size_t>(one);
+    hex += {digits[byte / 16], digits[byte % 16]};
+  }
+  return hex + '\n';
+}
+
+TEST_CASE("readers: the requests of the command match their golden file", "[raft][golden]") {
+  Answer answer;
+  CHECK_FALSE(decode_whole<Answer>(encode(answer)).value().readers);
+  answer.readers = {{{"w", Offset{1}, Offset{2}}}};
+  CHECK(decode_whole<Answer>(encode(answer)).value().readers.value().at(0).needed == Offset{2});
+  std::ifstream golden(tests_dir / "raft/golden/reader_requests_v1.txt");
+  CHECK(hex_line(encode(Ask{Request::readers})) +
+            hex_line(encode(Ask{.request = Request::remove_reader, .reader = "w"})) +
+            hex_line(encode(answer)) ==
+        std::string(std::istreambuf_iterator<char>(golden), {}));
+  // Without more bytes, release 0.4 would transfer leadership.
+  CHECK(encode(Ask{Request::readers}).size() > encode(Ask{Request::transfer}).size());
+}
+
 TEST_CASE("readers: the formats match their golden file", "[raft][golden]") {
   PersistentState state;
   const std::size_t released_bytes = encode(state).size();
@@ -345,14 +442,8 @@ TEST_CASE("readers: the formats match their golden file", "[raft][golden]") {
        {own_body({1, entry_command, entry.bytes()}), encode(state), encode_message(start),
         encode_message(ImagePart{1, 2, true, 3, start, bytes("x")}),
         encode_message(ChangeReader{Verb::commit, "w", 1, 2, 3, 4, 5, 6, {7}}),
-        encode_message(AskReader{1, "w"}), encode_message(ReaderReport{1, true, false, example})}) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    for (const std::byte one : encoded) {
-      const auto byte = std::to_integer<std::size_t>(one);
-      hex += {digits[byte / 16], digits[byte % 16]};
-    }
-    hex += '\n';
-  }
+        encode_message(AskReader{1, "w"}), encode_message(ReaderReport{1, true, false, example})})
+    hex += hex_line(encoded);
   std::ifstream golden(tests_dir / "raft/golden/readers_v1.txt");
   CHECK(hex == std::string(std::istreambuf_iterator<char>(golden), {}));
 

@@ -137,6 +137,47 @@ TEST_CASE("queue: a forwarding follower has the name to itself", "[raft][readers
   CHECK(queue.everywhere([](Log& log) { return log.readers().value().empty(); }));
 }
 
+TEST_CASE("queue: a new name at a restarted replica starts where the leader does",
+          "[raft][readers]") {
+  Queue queue(true);
+  const std::size_t late = (queue.leader() + 1) % 3;
+  Log& log = queue.log(late + 2);
+  Reader worker = log.open_reader("w").value();
+  queue.members[late].log.reset();
+  queue.add(20);
+  REQUIRE(log.wait(Offset{19}, 30s));
+  read_all(worker);
+  REQUIRE(worker.commit());
+  REQUIRE(comes_true([&] { return queue.log(queue.leader()).start_offset() > Offset{10}; }));
+  queue.open(late);
+  Reader audit = queue.log(late).open_reader("audit").value();
+  CHECK(audit.next_offset() > Offset{10});
+  CHECK(queue.log(late).readers().value().at(0).offset == audit.next_offset());
+  REQUIRE(queue.log(late).wait(Offset{19}, 30s));
+  read_all(audit);
+  CHECK(audit.commit());
+}
+
+TEST_CASE("queue: Cluster lists the readers, and removes those that are not in use",
+          "[raft][readers]") {
+  Queue queue(GENERATE(false, true));
+  const std::size_t leader = queue.leader();
+  const Cluster cluster(queue.founders[(leader + GENERATE(0u, 1u)) % 3]);
+  CHECK(cluster.readers("q").value().empty());
+  CHECK(fails_with(cluster.readers("none"), Errc::invalid_argument, {"no log"}));
+  queue.add(2);
+  {
+    const Reader worker = queue.log(leader).open_reader("w", {.start = Offset{1}}).value();
+    REQUIRE(comes_true([&] { return cluster.readers("q").value().size() == 1; }));
+    CHECK(cluster.readers("q").value().at(0).name == "w");
+    CHECK(cluster.readers("q").value().at(0).offset == Offset{1});
+    CHECK(fails_with(cluster.remove_reader("q", "w"), Errc::locked, {"in use"}));
+  }
+  REQUIRE(cluster.remove_reader("q", "w"));
+  CHECK(cluster.remove_reader("q", "w"));
+  CHECK(queue.everywhere([](Log& log) { return log.readers().value().empty(); }));
+}
+
 TEST_CASE("queue: finishing jobs frees full disks", "[raft][readers]") {
   Queue queue(true);
   const std::size_t leader = queue.leader();

@@ -1,7 +1,7 @@
 # Groups of replicas in one thread, over a simulated disk, network and clocks. A program of its own, so that it can run for
 # hours, with any seed.
 add_executable(varve_sim main.cpp appends.cpp checkpoints.cpp compaction.cpp invariants.cpp losses.cpp
-                         forwarding.cpp node.cpp readers.cpp restarts.cpp sleep.cpp state_machine.cpp troubles.cpp world.cpp)
+                         forwarding.cpp node.cpp queue.cpp readers.cpp restarts.cpp sleep.cpp state_machine.cpp troubles.cpp world.cpp)
 target_link_libraries(varve_sim PRIVATE varve::raft)
 target_include_directories(varve_sim PRIVATE "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_sim PROPERTIES CXX_EXTENSIONS OFF)
@@ -35,7 +35,7 @@ set_tests_properties("sim: forwarded appends happen at most once" PROPERTIES
 varve_sim_test("forwarded appends happen at most once, from seed 7" "sim;long" --seed 7 --seeds 300 --forward)
 varve_sim_test("named readers keep their positions" sim --seed 1 --seeds 6 --forward --readers)
 set_tests_properties("sim: named readers keep their positions" PROPERTIES
-                     FAIL_REGULAR_EXPRESSION " 0 (positions|stale)")
+                     FAIL_REGULAR_EXPRESSION " 0 (positions|stale|drained)")
 varve_sim_test("named readers keep their positions, from seed 7" "sim;long" --seed 7 --seeds 300 --forward --readers)
 foreach(first IN ITEMS 1 501 1001 1501)
   varve_sim_test("replicas lose nothing that they acknowledged, from seed ${first}" "sim;long"

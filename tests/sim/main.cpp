@@ -136,6 +136,7 @@ int main(int count, char** arguments) {
     all.barriers += one.barriers;
     all.positions += one.positions;
     all.fenced += one.fenced;
+    all.drained_queues += one.drained_queues;
     all.elections += one.elections;
     all.installations += one.installations;
     all.changes += one.changes;
@@ -186,6 +187,7 @@ int main(int count, char** arguments) {
   print(all.barriers, "barriers without a leader, ");
   print(all.positions, "positions committed, ");
   print(all.fenced, "stale readers refused, ");
+  print(all.drained_queues, "drained queues, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");
   print(violations, "violations; ");

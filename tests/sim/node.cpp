@@ -52,6 +52,7 @@ Result<void> Node::open() {
   options.replicator = handle;
   options.delete_consumed = world.deletes_consumed();
   options.reuse_segments = world.plan().seed % 4 != 0;
+  if (options.delete_consumed) options.log_bytes_max = 4 * std::uint64_t{options.segment_bytes};
   auto opened = Log::open(storage, options);
   if (!opened) return opened.error();
   log.emplace(*std::move(opened));

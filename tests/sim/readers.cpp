@@ -52,7 +52,14 @@ void World::open_reader(Node& node, const std::string& name) {
     if (name == kept_name && offset->value > positions_.finished)
       report("a reader resumes after records that no worker has finished");
   };
-  node.replica->open_reader(name, Offset{0}, opened);
+  if (name == kept_name) return node.replica->open_reader(name, Offset{0}, opened);
+  open_at_start(node, name, opened);
+}
+
+void World::open_at_start(Node& node, const std::string& name, raft::Done<Offset> done) {
+  node.replica->open_reader_at_start(name, [done = std::move(done)](Result<OpenedReader> opened) {
+    done(opened ? Result<Offset>(opened->offset) : opened.error());
+  });
 }
 
 void World::commit_reader(Node& node, const std::string& name) {

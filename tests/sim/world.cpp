@@ -144,6 +144,7 @@ Outcome World::run() {
     if (plan_.forwards) check_planned_transfer();
     if (sleeps()) check_idle_failover();
     if (plan_.forwards) check_barriers_await_leader();
+    if (plan_.forwards && plan_.readers) check_queue_flows();
     check_refused();
     if (plan_.forwards) check_appended_once();
   } catch (const Violation& violation) {

@@ -305,9 +305,21 @@ class World {
   // readers.cpp
   void work();
   void open_reader(Node& node, const std::string& name);
+  static void open_at_start(Node& node, const std::string& name, raft::Done<Offset> done);
   void commit_reader(Node& node, const std::string& name);
   void check_readers(Node& node);
   void check_readers_at_end(const Node& leader, const Node& node);
+
+  // queue.cpp
+  Result<Offset> await_reader(const std::function<void(raft::Done<Offset>)>& request);
+  Result<Offset> await_open(Node& node, const std::string& name);
+  void await_commit(Node& node, const std::string& name, Offset offset);
+  Offset add_jobs(Node& leader, std::uint64_t count);
+  void run_maintenance_until(const std::function<bool()>& reached, const std::string& otherwise);
+  std::vector<Node*> prepare_queue(Node& leader);
+  void add_reader_after_restart(Node& leader, Node& late);
+  void transfer_beside_readers(Node& leader, Node& rival);
+  void check_queue_flows();
 
   // state_machine.cpp
   void run_for(std::uint64_t duration_us);

@@ -161,6 +161,14 @@ class VARVE_EXPORT Cluster {
   // that it has begun, and refuses later ones with Errc::not_leader.
   Result<void> transfer(const std::string& log, const std::string& member) const;
 
+  // The log's named readers, sorted by name, as the node at `address` knows them. It can trail the
+  // leader. Errors: Errc::invalid_argument (that node lacks the log, or runs a release before 0.5).
+  Result<std::vector<ReplicaPosition>> readers(const std::string& log) const;
+
+  // Like Log::remove_reader: succeeds if there is no such name, and returns Errc::locked while a
+  // replica uses it. Other errors: as readers(). After Errc::timed_out it may still take effect.
+  Result<void> remove_reader(const std::string& log, const std::string& name) const;
+
  private:
   std::string address_;
   Options options_;

@@ -2,10 +2,12 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "maintenance/commit_run.hpp"
 #include "maintenance/named_pins.hpp"
 
 namespace varve::inline v0 {
@@ -26,6 +28,32 @@ Result<void> check_committed(const detail::LogCore& core, Offset offset) {
                              held);
 }
 
+// A busy replica's end_offset() is ahead of its high watermark.
+Result<void> await_committed(detail::LogCore& core, Offset offset) {
+  if (offset.value == 0 || offset.value > core.marks.end.load())
+    return check_committed(core, offset);
+  VARVE_TRY_ASSIGN(const bool is_committed,
+                   detail::wait_visible(core, offset.value - 1, Visible::committed,
+                                        detail::deadline_after(std::chrono::seconds(10))));
+  if (is_committed) return check_committed(core, offset);
+  return Error(Errc::timed_out, "no majority has confirmed the records below the start " +
+                                    std::to_string(offset.value) + "; try again");
+}
+
+// The commits after the last record can be deleted only after all records. Once they take a third
+// of the disk's space, a commit must finish a segment. That leaves space to enlarge their segment.
+Result<void> check_commit_space(const detail::LogCore& core, Offset from, Offset to) {
+  const auto list = core.current.list();
+  const std::uint64_t bytes = detail::bytes_without_records(core, *list);
+  const auto segment = list->find(from.value);
+  if (bytes == 0 || to == from || !segment || to.value >= segment->end_offset) return {};
+  const auto available = core.storage->available_bytes();
+  if (!available || *available / 2 >= bytes) return {};
+  return Error(Errc::no_space, "the commits since the last record take " + std::to_string(bytes) +
+                                   " bytes of a nearly full disk; read on to offset " +
+                                   std::to_string(segment->end_offset) + " and commit again");
+}
+
 class ReplicatedPosition final : public detail::ReaderPosition {
  public:
   ReplicatedPosition(std::shared_ptr<detail::LogCore> core, std::string_view name)
@@ -38,16 +66,39 @@ class ReplicatedPosition final : public detail::ReaderPosition {
       core_->options.replicator->close_reader(name_);
   }
 
+  // Makes this the name's user, and returns where it resumes.
+  Result<Offset> open(std::optional<Offset> start) {
+    Replicator& replicator = *core_->options.replicator;
+    // The name may have been removed at another replica, so the start must be valid in any case.
+    const Offset valid = std::min(start.value_or(Offset{core_->marks.start.load()}),
+                                  Offset{core_->visible_end(Visible::committed)});
+    if (start) {
+      VARVE_TRY_ASSIGN(stored_, replicator.open_reader(name_, valid));
+      return stored_;
+    }
+    VARVE_TRY_ASSIGN(const OpenedReader opened, replicator.open_reader_at_start(name_, valid));
+    stored_ = opened.offset;
+    if (!opened.is_new) return stored_;
+    // Retention may have moved the start before it knew of the name.
+    core_->locks.await_deletion();
+    if (const Offset first{core_->marks.start.load()}; first > stored_) VARVE_TRY(store(first, {}));
+    return stored_;
+  }
+
   // Committed records never change, so the epoch does not matter.
   Result<void> store(Offset offset, Epoch /*epoch*/) override {
     VARVE_TRY(check_committed(*core_, offset));
-    return core_->options.replicator->commit_reader(name_, offset);
+    VARVE_TRY(check_commit_space(*core_, stored_, offset));
+    VARVE_TRY(core_->options.replicator->commit_reader(name_, offset));
+    stored_ = offset;
+    return {};
   }
 
  private:
   const std::shared_ptr<detail::LogCore> core_;
   const std::string name_;
   const std::uint32_t process_ = detail::process_generation();
+  Offset stored_{};
 };
 
 }  // namespace
@@ -69,18 +120,9 @@ Result<detail::OpenedPosition> Log::Impl::open_replica_position(std::string_view
                  "the positions of a replicated log do not expire; leave "
                  "NamedReaderOptions::expire_after unset, and call Log::remove_reader instead");
   const bool is_new = !detail::find_named_pin(replica->positions()->list(), name);
-  if (is_new && options.start) VARVE_TRY(check_committed(*core, *options.start));
-  // The name may have been removed at another replica, so the start must be valid in any case.
-  const Offset start = std::min(options.start.value_or(Offset{core->marks.start.load()}),
-                                Offset{core->visible_end(Visible::committed)});
+  if (is_new && options.start) VARVE_TRY(await_committed(*core, *options.start));
   auto position = std::make_unique<ReplicatedPosition>(core, name);
-  VARVE_TRY_ASSIGN(Offset offset, core->options.replicator->open_reader(name, start));
-  if (is_new && !options.start && offset == start) {
-    // Retention may have moved the start before it knew of the name.
-    core->locks.await_deletion();
-    offset = std::max(offset, Offset{core->marks.start.load()});
-  }
-  if (is_new && !options.start && offset != start) VARVE_TRY(position->store(offset, {}));
+  VARVE_TRY_ASSIGN(const Offset offset, position->open(options.start));
   return detail::OpenedPosition{std::move(position), offset};
 }
 

@@ -424,7 +424,17 @@ void ReplicaWriter::set_positions(std::span<const ReplicaPosition> positions) {
 
 bool ReplicaWriter::awaits_release() const noexcept {
   return std::max(core_->requested_start.load(), editor_.trimmer.expired_below()) >
-         core_->needed_offset.load();
+             core_->needed_offset.load() ||
+         editor_.waits_to_drop_commits();
+}
+
+OffsetRange ReplicaWriter::expired() const noexcept {
+  const Offset start{core_->marks.start.load()};
+  std::uint64_t end = editor_.trimmer.expired_below();
+  // Retention deletes whole segments.
+  if (const auto segment = core_->current.list()->find(end)) end = segment->base_offset;
+  end = std::min(std::max(end, core_->requested_start.load()), committed().value);
+  return {start, std::max(start, Offset{end})};
 }
 
 Result<void> ReplicaWriter::save(Bytes state) { return answer_state(state_->save(state)); }

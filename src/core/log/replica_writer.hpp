@@ -74,6 +74,7 @@ class ReplicaWriter final : public ReplicaLog {
   }
   Result<void> key_status() const override { return encoder_.check_cipher(); }
   void set_positions(std::span<const ReplicaPosition> positions) override;
+  OffsetRange expired() const noexcept override;
 
   const std::shared_ptr<KnownPositions>& positions() const noexcept { return positions_; }
 

@@ -1,5 +1,5 @@
-// LogEditor: the changes that move the end of a log without replicas. They leave it without an
-// active segment, as recovery does.
+// LogEditor: the changes that move the end of a log or empty it. They leave it without an active
+// segment, as recovery does.
 #include "maintenance/log_editor.hpp"
 
 #include <algorithm>
@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "maintenance/commit_run.hpp"
 #include "maintenance/segment_prefix.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
@@ -145,6 +146,32 @@ Result<bool> LogEditor::restart_at(Offset new_start,
                     changes->old_start, new_start, std::uint64_t{changes->removed.size()});
   sealer.report(*changes);
   return true;
+}
+
+// Other replicated logs may have state of their own in entries without records.
+Result<void> LogEditor::drop_commits(Deadline& next) {
+  if (!core.replica_positions) return {};
+  const auto list = core.current.list();
+  const bool is_due = list->sealed.empty() && bytes_without_records(core, *list) != 0 &&
+                      core.replica_positions->lowest();
+  has_only_commits_ = is_due;
+  if (!is_due) return {};
+  be_called_in(next, Room::poll_interval);  // nothing wakes this when entries are released
+  const auto is_unneeded = [&](const LogEnd& end) {
+    return end.next_offset == core.marks.start.load() &&
+           end.next_sequence <= core.needed_entry.load();
+  };
+  if (!is_unneeded(appender.end())) return {};
+  Changes changes;
+  VARVE_TRY(change_end([&](Appender::Pause& pause, const MutexLock& /*lock*/) -> Result<void> {
+    if (!is_unneeded(pause.end().end)) return {};
+    VersionEdit edit = keep_segments_edit(*versions.current(), pause.end(), 0);
+    edit.epoch = pause.end().epoch;
+    VARVE_TRY_ASSIGN(changes, pause.commit(edit));
+    return versions.complete([&] { return remove_truncated(versions); });
+  }));
+  sealer.report(changes);
+  return {};
 }
 
 Result<void> LogEditor::skip_to(Offset new_start) {

@@ -2,6 +2,7 @@
 // several of them.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <optional>
 
@@ -30,6 +31,11 @@ struct LogEditor {
   Result<void> store_checkpoint(const CheckpointMeta& checkpoint,
                                 const PrefixTrimmer::Check& check);
 
+  // Deletes a replica's only segment if it has nothing but commits of named readers, once the
+  // replicator has released them all. Lowers `next` while it waits for that.
+  Result<void> drop_commits(Deadline& next);
+  bool waits_to_drop_commits() const noexcept { return has_only_commits_.load(); }
+
   VersionSet& versions;
   Appender& appender;
   LogCore& core = versions.core;
@@ -45,6 +51,8 @@ struct LogEditor {
                           const PrefixTrimmer::Check& check);
   Result<void> change_end(
       const std::function<Result<void>(Appender::Pause&, const MutexLock&)>& change);
+
+  std::atomic<bool> has_only_commits_{false};
 };
 
 }  // namespace varve::inline v0::detail

@@ -55,6 +55,7 @@ Result<void> Maintenance::run(Deadline& next) {
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
   note(log_.trimmer.continue_deferred(next));
+  note(log_.drop_commits(next));
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
       (log_.trimmer.is_held() || log_.trimmer.has_deferred() || core_.options.delete_consumed))

@@ -247,6 +247,7 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   if (has_spent()) VARVE_TRY(drop_spent());
   const Retention retention = core_.policies.retention();
   if (!forgets(retention) && !core_.options.delete_consumed) {
+    expired_below_ = 0;
     core_.room.set_holder(Deletion::retention, {});
     return {};
   }
@@ -254,7 +255,10 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   time.poll_while_delayed(next);
   VARVE_TRY_ASSIGN(const Due due, find_due(retention, time, next));
   const std::uint64_t wanted = std::max(due.expired, due.consumed);
-  if (wanted == 0) return {};
+  if (wanted == 0) {
+    expired_below_ = 0;
+    return {};
+  }
   const Deletion cause = due.consumed > due.expired ? Deletion::consumption : Deletion::retention;
 
   Changes changes;

@@ -5,6 +5,13 @@
 
 namespace varve::inline v0::raft {
 
+std::vector<ReplicaPosition> ReaderKeeper::positions() const {
+  std::vector<ReplicaPosition> all;
+  for (const ReaderRow& row : stored().table.rows)
+    all.push_back({row.name, {row.offset}, {stored().needed_by(row)}});
+  return all;
+}
+
 bool ReaderKeeper::is_current() const noexcept {
   return engine_.leads() && context_.tail.committed() >= engine_.first_of_term();
 }
@@ -29,10 +36,7 @@ void ReaderKeeper::on_elected() {
 void ReaderKeeper::publish() {
   // A restart must know why the finished records are gone.
   if (has_finished_ ? !context_.state.is_durable() : stored().table.version == published_) return;
-  std::vector<ReplicaPosition> positions;
-  for (const ReaderRow& row : stored().table.rows)
-    positions.push_back({row.name, {row.offset}, {stored().needed_by(row)}});
-  context_.log.set_positions(positions);
+  context_.log.set_positions(positions());
   published_ = stored().table.version;
   has_finished_ = false;
 }
@@ -70,13 +74,15 @@ void ReaderKeeper::receive(const Member& from, const ChangeReader& change) {
   if (from.id != context_.state->id) send_table(from);
 }
 
-bool ReaderKeeper::append(std::uint64_t from, const ChangeReader& change) {
+bool ReaderKeeper::append(std::uint64_t from, ChangeReader change) {
   const ReaderTable& latest = context_.latest_readers();
   if (!latest.is_used()) {
     if (engine_.changing_members() || changes_.has_postponed()) return false;
     for (const Member& member : engine_.members())
       if (std::ranges::count(change.upgraded, member.id) == 0) return false;
   }
+  if (change.opens_at_start())
+    change.offset = std::max(change.offset, context_.log.expired().end.value);
   auto table = changed_table(latest, change, from);
   if (!table || !fits_in_segment(latest, change, context_.tail.last().end_offset)) return false;
   append(*std::move(table));

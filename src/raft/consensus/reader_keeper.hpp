@@ -21,6 +21,7 @@ class ReaderKeeper {
         lacks_space_(std::move(lacks_space)) {}
 
   const StoredReaders& stored() const noexcept { return context_.state->readers; }
+  std::vector<ReplicaPosition> positions() const;
   // Whether this replica cannot store entries, because its disk is full.
   bool lacks_space() const { return lacks_space_(); }
   // Whether it leads, and its table includes all that earlier leaders have committed.
@@ -48,7 +49,7 @@ class ReaderKeeper {
     Done<void> done{};
   };
 
-  bool append(std::uint64_t from, const ChangeReader& change);
+  bool append(std::uint64_t from, ChangeReader change);
   void append(ReaderTable table);
   void note_finished(const ChangeReader& commit);
   void send_table(const Member& to);

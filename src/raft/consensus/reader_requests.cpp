@@ -4,6 +4,8 @@
 #include <system_error>
 #include <utility>
 
+#include "varve/detail/base/error_facts.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -15,6 +17,15 @@ std::string reader_called(const std::string& name) { return "the reader '" + nam
 
 void ReaderRequests::open(const std::string& name, Offset start, Done<Offset> done) {
   add({ReaderVerb::open, name, context_.host.random() | 1, start.value}, std::move(done));
+}
+
+void ReaderRequests::open_at_start(const std::string& name, Done<OpenedReader> done) {
+  add({.kind = ReaderVerb::open, .name = name, .owner = context_.host.random() | 1, .sequence = 1},
+      [this, name, done = std::move(done)](const Result<Offset>& offset) {
+        if (!offset) return done(offset.error());
+        const auto user = users_.find(name);
+        done(OpenedReader{*offset, user != users_.end() && user->second.has_added_name});
+      });
 }
 
 void ReaderRequests::remove(const std::string& name, Done<Offset> done) {
@@ -43,20 +54,32 @@ void ReaderRequests::start_poll(Request& request) {
   const ReaderRow* const row = keeper_.stored().table.find(request.change.name);
   request.poll = {context_.host.random() | 1, context_.host.now_ms(),
                   row != nullptr ? row->owner : 0};
-  request.poll->in_use[context_.state->id] = false;  // the caller holds the name's local lock
+  // The caller of an open holds the name's local lock. A removal can come from outside.
+  const std::string& name = request.change.name;
+  request.poll->in_use[context_.state->id] =
+      request.change.kind == ReaderVerb::remove && (has_working_user(name) || is_opening(name));
   request.send_at_ms = 0;
 }
 
-// A user whose replica gets no new records would idle, and keep the others from working.
+void ReaderRequests::watch_leader() {
+  if (users_.empty() || leaders_.leader_id() != 0)
+    leaderless_since_ms_.reset();
+  else if (!leaderless_since_ms_)
+    leaderless_since_ms_ = context_.host.now_ms();
+}
+
+// A user whose replica gets no new records would idle, and keep the others from working. One that
+// forwards can commit at any leader, so it keeps its name through an election.
 bool ReaderRequests::has_working_user(const std::string& name) const {
   constexpr std::uint64_t stuck_elections = 10;  // a write to a full or hung disk
-  if (leaders_.leader().id == 0 ||
+  const std::uint64_t now_ms = context_.host.now_ms();
+  if (now_ms - leaderless_since_ms_.value_or(now_ms) > 2 * context_.patience_ms() ||
       context_.writes.job_age_ms() > stuck_elections * context_.settings.election_ms)
     return false;
   const ReaderRow* const row = keeper_.stored().table.find(name);
   const auto user = users_.find(name);
-  return row != nullptr && user != users_.end() && user->second.term == engine_.term() &&
-         may_commit(*row, user->second.commit);
+  return row != nullptr && user != users_.end() && may_commit(*row, user->second.commit) &&
+         (context_.settings.forwards || user->second.term == engine_.term());
 }
 
 // Others can learn that the name is this replica's before it does. An open that takes long is stuck.
@@ -136,6 +159,7 @@ ReaderRequests::Step ReaderRequests::check_commit(const Request& request) {
 }
 
 // A leader that was deposed without knowing it may lack a name, whose removal would then succeed.
+// A follower that has not caught up would add a name at records that the others have deleted.
 void ReaderRequests::confirm_leader(Request& request) {
   if (!request.barrier) {
     request.barrier = std::make_shared<std::optional<bool>>();
@@ -154,13 +178,13 @@ void ReaderRequests::confirm_leader(Request& request) {
 // The poll only spares a live user. Safety rests on the table's generation and owners.
 ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   const Poll& poll = *request.poll;
-  ChangeReader& change = request.change;
+  const ChangeReader& change = request.change;
   const ReaderTable& table = keeper_.stored().table;
   const ReaderRow* const row = table.find(change.name);
   const bool is_current = poll.is_current || keeper_.is_current();
   // Opening a name again at the same replica takes no entry, and so no disk space.
   if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
-    return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
+    return is_current || keeper_.lacks_space() ? resume(change, *row, false) : std::nullopt;
   // Only then, because a full replica passes no barrier, and a removal is its way out.
   if (is_current && row == nullptr && change.kind == ReaderVerb::remove) {
     if (request.is_confirmed) return Offset{};
@@ -176,6 +200,10 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   if (!table.is_used() && !std::ranges::all_of(members, has_replied))
     return check_first_name(request);
   if (!is_current) return std::nullopt;
+  if (row == nullptr && !request.is_confirmed && !keeper_.is_current()) {
+    confirm_leader(request);
+    return std::nullopt;
+  }
   for (const Member& member : members) {
     if (row == nullptr || member.id != row->holder) continue;
     if (has_replied(member) && poll.in_use.at(member.id))
@@ -185,6 +213,21 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
         context_.host.now_ms() - poll.since_ms < context_.patience_ms(member))
       return std::nullopt;
   }
+  return end_poll(request, members);
+}
+
+// The name is not in use. Completes the change for the leader.
+ReaderRequests::Step ReaderRequests::end_poll(Request& request, const Members& members) {
+  ChangeReader& change = request.change;
+  const ReaderTable& table = keeper_.stored().table;
+  const ReaderRow* const row = table.find(change.name);
+  const OffsetRange expired = context_.log.expired();
+  if (change.opens_at_start()) change.offset = expired.end.value;
+  if (row == nullptr && change.offset < expired.begin.value)
+    return detail::range_error(reader_called(change.name) + " cannot start at offset " +
+                                   std::to_string(change.offset) + ": the log starts at " +
+                                   std::to_string(expired.begin.value) + "; choose a later start",
+                               {expired.begin, context_.log.committed()});
   change.generation = table.generation;
   if (!changed_table(table, change, 0) || !fits_in_state(members, true))
     return Error(Errc::invalid_argument, "the log has no room for another named reader beside " +
@@ -193,7 +236,7 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
                                              " members; remove unused ones, or use shorter names");
   change.upgraded.clear();
   if (!table.is_used())
-    for (const auto& reply : poll.in_use) change.upgraded.push_back(reply.first);
+    for (const auto& reply : request.poll->in_use) change.upgraded.push_back(reply.first);
   request.row_id = row != nullptr ? row->id : 0;
   request.poll.reset();
   request.send_at_ms = 0;
@@ -221,7 +264,7 @@ ReaderRequests::Step ReaderRequests::check_change(Request& request) {
   if (change.kind == ReaderVerb::remove && (row == nullptr || row->id != request.row_id))
     return Offset{};
   if (change.kind == ReaderVerb::open && row != nullptr && row->owner == change.owner)
-    return resume(change, *row);
+    return resume(change, *row, row->id != request.row_id);
   const auto is_new = [&](const Member& one) {
     return std::ranges::count(change.upgraded, one.id) == 0;
   };
@@ -231,7 +274,8 @@ ReaderRequests::Step ReaderRequests::check_change(Request& request) {
   return std::nullopt;
 }
 
-ReaderRequests::Step ReaderRequests::resume(const ChangeReader& open, const ReaderRow& row) {
+ReaderRequests::Step ReaderRequests::resume(const ChangeReader& open, const ReaderRow& row,
+                                            bool is_new) {
   std::uint64_t offset = keeper_.stored().needed_by(row);
   // After a restart without a leader, the table may be older than the one that records were
   // deleted for.
@@ -245,7 +289,8 @@ ReaderRequests::Step ReaderRequests::resume(const ChangeReader& open, const Read
                         .offset = row.offset,
                         .replaces = row.owner,
                         .resumed_at = offset},
-                       engine_.term()};
+                       engine_.term(),
+                       is_new};
   return Offset{offset};
 }
 

@@ -30,12 +30,16 @@ class ReaderRequests {
         read_barrier_(std::move(read_barrier)) {}
 
   void open(const std::string& name, Offset start, Done<Offset> done);
+  void open_at_start(const std::string& name, Done<OpenedReader> done);
   void commit(const std::string& name, Offset offset, Done<Offset> done);
   void remove(const std::string& name, Done<Offset> done);
   void close(const std::string& name) { users_.erase(name); }
 
   void receive(const Member& from, const AskReader& message);
   void receive(const Member& from, const ReaderReport& message);
+
+  // Notes whether a leader is known. Call it after each event.
+  void watch_leader();
 
   bool empty() const noexcept { return requests_.empty(); }
   // Sends, completes and expires requests. Call it after each event, unless empty().
@@ -45,7 +49,8 @@ class ReaderRequests {
  private:
   struct User {
     ChangeReader commit{};   // its last, which may have no sequence yet
-    std::uint64_t term = 0;  // of its last success; in a later one, others may take the name
+    std::uint64_t term = 0;  // of its last success
+    bool has_added_name = false;
   };
   // The members' replies to AskReader.
   struct Poll {
@@ -64,7 +69,8 @@ class ReaderRequests {
     bool was_sent = false;
     std::uint64_t send_at_ms = 0;
     std::uint64_t sent_to = 0;  // the leader then
-    // To remove: whether a read barrier has passed, and the outcome of the one that is under way.
+    // For an unknown name: whether a read barrier has passed, and the outcome of the one that is
+    // under way.
     bool is_confirmed = false;
     std::shared_ptr<std::optional<bool>> barrier{};
   };
@@ -79,9 +85,10 @@ class ReaderRequests {
   Step check_commit(const Request& request);
   void confirm_leader(Request& request);
   Step check_poll(Request& request);
+  Step end_poll(Request& request, const Members& members);
   Step check_first_name(const Request& request) const;
   Step check_change(Request& request);
-  Step resume(const ChangeReader& open, const ReaderRow& row);
+  Step resume(const ChangeReader& open, const ReaderRow& row, bool is_new);
   Step expire(const Request& request) const;
   bool is_refused(const Request& request) const;
   void send(Request& request);
@@ -93,6 +100,7 @@ class ReaderRequests {
   const std::function<void(Done<Offset>)> read_barrier_;
   std::map<std::string, User> users_;
   std::list<Request> requests_;
+  std::optional<std::uint64_t> leaderless_since_ms_{};  // only while there are users
 };
 
 }  // namespace varve::inline v0::raft

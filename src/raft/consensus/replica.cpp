@@ -336,6 +336,7 @@ void Replica::settle_all() {
 
 void Replica::advance_readers() {
   if (!failure_) reader_keeper_.publish();
+  reader_requests_.watch_leader();
   if (reader_requests_.empty()) return;
   if (failure_) return reader_requests_.fail({Errc::failed, failure_->message()});
   reader_requests_.advance();

@@ -98,12 +98,14 @@ class Replica final : private ReplicaControl,
   // Whether a request that ended with `error` only lacked a leader, which may still be elected.
   bool expects_leader(const Error& error) const;
   void find_note(Done<Note> done) { notes_.find(std::move(done)); }
-  // Named readers: see Replicator::open_reader. Only the first has a meaningful result.
+  // Named readers: see Replicator::open_reader. Only the opens have a meaningful result.
   void open_reader(const std::string& name, Offset start, Done<Offset> done);
+  void open_reader_at_start(const std::string& name, Done<OpenedReader> done);
   void commit_reader(const std::string& name, Offset offset, Done<Offset> done);
   void remove_reader(const std::string& name, Done<Offset> done);
   void close_reader(const std::string& name) { reader_requests_.close(name); }
   const ReaderTable& readers() const noexcept { return state_->readers.table; }  // committed
+  std::vector<ReplicaPosition> positions() const { return reader_keeper_.positions(); }
   // Adds the member if needed and gives it its role, once it has caught up.
   void add(const Member& member, Done<void> done);
   void remove(std::uint64_t id, Done<void> done);

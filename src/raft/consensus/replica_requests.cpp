@@ -110,6 +110,11 @@ void Replica::open_reader(const std::string& name, Offset start, Done<Offset> do
   settle();
 }
 
+void Replica::open_reader_at_start(const std::string& name, Done<OpenedReader> done) {
+  reader_requests_.open_at_start(name, std::move(done));
+  settle();
+}
+
 void Replica::commit_reader(const std::string& name, Offset offset, Done<Offset> done) {
   reader_requests_.commit(name, offset, std::move(done));
   settle();

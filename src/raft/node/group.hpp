@@ -59,6 +59,9 @@ class Group final : public Replicator, public ReplicaHost {
   Result<Offset> open_reader(std::string_view name, Offset start) override {
     return submissions_.open_reader(name, start);
   }
+  Result<OpenedReader> open_reader_at_start(std::string_view name, Offset /*start*/) override {
+    return submissions_.open_reader_at_start(name);
+  }
   Result<void> commit_reader(std::string_view name, Offset offset) override {
     return submissions_.commit_reader(name, offset);
   }

@@ -168,9 +168,21 @@ void GroupMembers::transfer(const std::string& address, const Replica::Done<void
   core_.drive([&] { core_.replica->hand_over(id, after_telling(done)); });
 }
 
+void GroupMembers::remove_reader(const std::string& name, const Replica::Done<void>& done) {
+  if (!origin_.begun()) return done(origin_.not_begun());
+  core_.drive([&] {
+    core_.replica->remove_reader(name, [done](const Result<Offset>& removed) {
+      done(removed ? Result<void>() : removed.error());
+    });
+  });
+}
+
 void GroupMembers::ask(const Ask& ask, const std::function<void(Answer)>& done) {
-  const auto told = [this, done](const Result<void>& result) {
+  const auto told = [this, done, lists = ask.is_about_readers()](const Result<void>& result) {
     Answer answer;
+    if (lists)
+      answer.readers =
+          result && core_.replica ? core_.replica->positions() : std::vector<ReplicaPosition>();
     if (!result) {
       if (core_.replica && !origin_.founding())
         answer.status.leader = core_.current(core_.replica->leader());
@@ -195,6 +207,8 @@ void GroupMembers::ask(const Ask& ask, const std::function<void(Answer)>& done) 
     answer.is_new = core_.replica->is_new();
     return done(std::move(answer));
   }
+  if (ask.request == Request::readers) return told({});
+  if (ask.request == Request::remove_reader) return remove_reader(ask.reader, told);
   if (auto leads = check_leads(); !leads) return told(leads);
   if (ask.request == Request::add) {
     if (const auto joins = check_joins(ask.member, ask.is_new); !joins) return told(joins);

@@ -30,6 +30,7 @@ class GroupMembers {
 
  private:
   Replica::Done<void> after_telling(Replica::Done<void> done);
+  void remove_reader(const std::string& name, const Replica::Done<void>& done);
   void compare(const Recollection& other, const Replica::Done<Confirmation>& done);
   Result<void> check_joins(const Member& member, bool is_new) const;
   void take_in(const Join& who);

@@ -206,6 +206,20 @@ Result<Offset> GroupSubmissions::open_reader(std::string_view name, Offset start
   });
 }
 
+Result<OpenedReader> GroupSubmissions::open_reader_at_start(std::string_view name) {
+  bool is_new = false;
+  const auto offset = change_reader([&](Replica& replica, Done<Offset> done) {
+    replica.open_reader_at_start(
+        std::string(name), [&is_new, done = std::move(done)](const Result<OpenedReader>& opened) {
+          if (!opened) return done(opened.error());
+          is_new = opened->is_new;
+          done(opened->offset);
+        });
+  });
+  if (!offset) return offset.error();
+  return OpenedReader{*offset, is_new};
+}
+
 Result<void> GroupSubmissions::commit_reader(std::string_view name, Offset offset) {
   const auto stored = change_reader([=](Replica& replica, Done<Offset> done) {
     replica.commit_reader(std::string(name), offset, std::move(done));
@@ -220,7 +234,7 @@ Result<void> GroupSubmissions::remove_reader(std::string_view name) {
   return removed ? Result<void>() : removed.error();
 }
 
-// Without memory, other replicas find the name in use until the next term.
+// Without memory, others may find the name in use until this replica opens and closes it again.
 void GroupSubmissions::close_reader(std::string_view name) noexcept {
   (void)detail::guarded(
       [&] { post_if_open([this, own = std::string(name)] { core_.replica->close_reader(own); }); });

@@ -116,13 +116,29 @@ struct Leader {
 void io(auto& archive, Leader& leader) { archive(leader.address); }
 
 // From those who look after the cluster.
-enum class Request : std::uint8_t { status, identify, add, remove, transfer };
+enum class Request : std::uint8_t {
+  status,
+  identify,
+  add,
+  remove,
+  transfer,
+  readers,
+  remove_reader
+};
 struct Ask {
   Request request{};
-  Member member{};      // to add; the others are meant by its address
-  bool is_new = false;  // to add: it belongs to no group yet
+  Member member{};       // to add; the others are meant by its address
+  bool is_new = false;   // to add: it belongs to no group yet
+  std::string reader{};  // to remove
+
+  bool is_about_readers() const noexcept { return request >= Request::readers; }
 };
-void io(auto& archive, Ask& ask) { archive(ask.request, ask.member, ask.is_new); }
+// Releases before 0.5 take an unknown request for a transfer, unless it has bytes after `is_new`.
+void io(auto& archive, Ask& ask) {
+  archive(ask.request, ask.member, ask.is_new);
+  if (ask.is_about_readers()) archive(ask.reader);
+  archive.require(ask.request <= Request::remove_reader);
+}
 
 struct Answer {
   std::int32_t code = 0;  // an Errc; 0: done
@@ -130,6 +146,8 @@ struct Answer {
   Replication status{};  // of a refusal: only who leads
   Member self{};         // to identify: who answers,
   bool is_new = false;   // and whether it waits to be added
+  // In every reply to a request about readers that the node has understood, and in no other.
+  std::optional<std::vector<ReplicaPosition>> readers{};
 };
 
 template <class Archive, class T>
@@ -182,11 +200,20 @@ void io(Archive& archive, std::optional<Error>& error) {
   }
 }
 
-void io(auto& archive, Answer& answer) {
+void io(auto& archive, ReplicaPosition& position) {
+  archive(position.name, position.offset.value, position.needed.value);
+}
+
+template <class Archive>
+void io(Archive& archive, Answer& answer) {
   Replication& status = answer.status;
   archive(answer.code, answer.text, status.role, status.epoch.value, status.leader,
           status.high_watermark.value, status.members, status.repaired, status.differences,
           status.failure, answer.self, answer.is_new);
+  if constexpr (Archive::reads) {
+    if (!archive.done()) answer.readers.emplace();
+  }
+  if (answer.readers) archive(*answer.readers);
 }
 
 }  // namespace varve::inline v0::raft

@@ -77,13 +77,15 @@ struct ChangeReader {
   std::uint64_t offset = 0;  // to commit, or at which a new name starts
   // To open or remove: that of the table in which the sender found the name unused.
   std::uint64_t generation = 0;
-  // To commit.
+  // To commit. To open: 1 if the leader may raise `offset` to its own start; release 0.4 does not.
   std::uint64_t sequence = 0;
   // A user that has opened the name without an entry takes it over from this owner, unless the
   // position has passed the one at which it resumed.
   std::uint64_t replaces = 0, resumed_at = 0;
   // For a log's first name: the members that have named readers.
   std::vector<std::uint64_t> upgraded{};
+
+  bool opens_at_start() const noexcept { return kind == Kind::open && sequence == 1; }
 };
 void io(auto& archive, ChangeReader& message) {
   archive(message.kind, message.name, message.owner, message.offset, message.generation,
