@@ -1,5 +1,7 @@
 // varve cluster: replicated logs, looked after from outside.
+#include <algorithm>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -35,7 +37,23 @@ Json member_json(const Replication::Member& member) {
   return json;
 }
 
-void print_json(const Replication& status, Output& output) {
+using ListedReaders = Result<std::vector<ReplicaPosition>>;
+
+std::uint64_t reader_lag(const ReplicaPosition& reader, const Replication& status) {
+  return std::max(status.high_watermark, reader.offset) - reader.offset;
+}
+
+Json readers_json(const ListedReaders& readers, const Replication& status) {
+  if (!readers) return nullptr;
+  Json all = Json::array();
+  for (const ReplicaPosition& reader : *readers)
+    all.push_back({{"name", json_of(std::string_view(reader.name))},
+                   {"offset", reader.offset.value},
+                   {"lag", reader_lag(reader, status)}});
+  return all;
+}
+
+void print_json(const Replication& status, const ListedReaders& readers, Output& output) {
   Json members = Json::array();
   for (const Replication::Member& member : status.members) members.push_back(member_json(member));
   const Json json = {{"role", to_text(status.role)},
@@ -45,7 +63,8 @@ void print_json(const Replication& status, Output& output) {
                      {"members", members},
                      {"repaired", status.repaired},
                      {"differences", status.differences},
-                     {"failure", status.failure ? json_of(status.failure->message()) : Json()}};
+                     {"failure", status.failure ? json_of(status.failure->message()) : Json()},
+                     {"readers", readers_json(readers, status)}};
   output.line(json.dump());
 }
 
@@ -61,12 +80,19 @@ std::string member_text(const Replication::Member& member) {
                      : "not heard of yet");
 }
 
-void print_text(const Replication& status, Output& output) {
+void print_text(const Replication& status, const ListedReaders& readers, Output& output) {
   output.line(fmt::format("leader          {}", status.leader.empty() ? "none" : status.leader));
   output.line(fmt::format("role            {}", varve::to_text(status.role)));
   output.line(fmt::format("epoch           {}", status.epoch.value));
   output.line(fmt::format("high watermark  {}", status.high_watermark.value));
   for (const Replication::Member& member : status.members) output.line(member_text(member));
+  if (readers) {
+    for (const ReplicaPosition& reader : *readers)
+      output.line(fmt::format("reader          {} at {}, lag {}", reader.name, reader.offset.value,
+                              reader_lag(reader, status)));
+  } else {
+    output.line("readers         unknown; ask a node of release 0.5 or later");
+  }
   if (status.repaired != 0) output.line(fmt::format("repaired        {} entries", status.repaired));
   if (status.differences != 0)
     output.line(fmt::format("differences     {} stretches that two replicas have otherwise",
@@ -79,8 +105,9 @@ void print_text(const Replication& status, Output& output) {
 Exit run_cluster_status(const ClusterCommand& command) {
   const Result<Replication> status = cluster_of(command).status(command.log);
   if (!status) return fail(status.error());
+  const ListedReaders readers = cluster_of(command).readers(command.log);
   Output output;
-  command.json ? print_json(*status, output) : print_text(*status, output);
+  command.json ? print_json(*status, readers, output) : print_text(*status, readers, output);
   return output.finish(status->leader.empty() ? Exit::error : Exit::ok);
 }
 
@@ -97,6 +124,20 @@ Exit run_cluster_remove(const ClusterCommand& command) {
   for (const Replication::Member& member : status->members)
     if (member.address == command.member) return Exit::ok;
   return fail(bad_value(command.member, "is not a member; see 'varve cluster status'"));
+}
+
+Exit run_cluster_remove_reader(const ClusterCommand& command) {
+  const raft::Cluster cluster = cluster_of(command);
+  const ListedReaders readers = cluster.readers(command.log);
+  if (!readers) return fail(readers.error());
+  // A mistyped name must not pass for a success.
+  if (std::ranges::count(*readers, command.reader, &ReplicaPosition::name) == 0)
+    return fail(bad_value(command.reader, "is not a named reader; see 'varve cluster status'"));
+  announce(command.dry_run,
+           fmt::format("remove reader '{}' of log '{}'; the records that it has not finished may "
+                       "then be deleted",
+                       command.reader, command.log));
+  return command.dry_run ? Exit::ok : exit_for(cluster.remove_reader(command.log, command.reader));
 }
 
 Exit run_cluster_transfer(const ClusterCommand& command) {

@@ -50,7 +50,8 @@ void add_cluster_recover(Command& cluster) {
 void add_cluster_commands(Command& varve) {
   Command& cluster = varve.add_command("cluster", "Manage the members of a replicated log");
 
-  Command& status = cluster.add_command("status", "Show the leader and the lag of each member");
+  Command& status =
+      cluster.add_command("status", "Show the leader, and the lag of each member and named reader");
   add_json(status, add_node_request(status, run_cluster_status).json);
 
   Command& join = cluster.add_command("join", "Add a member; its node must have the log open");
@@ -61,6 +62,12 @@ void add_cluster_commands(Command& varve) {
   ClusterCommand& removal = add_node_request(remove, run_cluster_remove);
   remove.argument("MEMBER", removal.member, "HOST:PORT of the member to remove");
   add_dry_run(remove, removal.dry_run);
+
+  Command& remove_reader =
+      cluster.add_command("remove-reader", "Remove a named reader that is not in use");
+  ClusterCommand& reader = add_node_request(remove_reader, run_cluster_remove_reader);
+  remove_reader.argument("NAME", reader.reader, "Name of the reader");
+  add_dry_run(remove_reader, reader.dry_run);
 
   Command& transfer = cluster.add_command("transfer", "Transfer leadership to another member");
   transfer

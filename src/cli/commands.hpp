@@ -109,6 +109,7 @@ struct ClusterCommand {
   std::string address{};  // of any node that has the log
   std::string log{};
   std::string member{};  // an address, too
+  std::string reader{};
   std::string cluster = "varve";
   std::filesystem::path certificate{};  // empty, as the others: plain text
   std::filesystem::path key{};
@@ -148,6 +149,7 @@ Exit run_restore(const CopyCommand& command);
 Exit run_cluster_status(const ClusterCommand& command);
 Exit run_cluster_join(const ClusterCommand& command);
 Exit run_cluster_remove(const ClusterCommand& command);
+Exit run_cluster_remove_reader(const ClusterCommand& command);
 Exit run_cluster_transfer(const ClusterCommand& command);
 Exit run(const RecoverCommand& command);
 

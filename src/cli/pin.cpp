@@ -168,7 +168,8 @@ void add_pin_commands(Command& varve) {
   Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
   pin.footer(
       "Only 'list' and --dry-run work on a replica or while a writer is running.\n"
-      "'remove' also works while the writer of a log with named readers is running.");
+      "'remove' also works while the writer of a log with named readers is running.\n"
+      "For the readers of a replicated log, use 'varve cluster status' and 'remove-reader'.");
 
   Command& list = pin.add_command("list", "Print each pin with its offset and lag");
   auto& listing = list.state<PinSettings>();

@@ -123,6 +123,27 @@ TEST_CASE("cli: cluster join takes in who waits for it, transfer and remove do a
   check_complaint(run_varve({"cluster", "remove", asked, "test", more.address}), usage);
 }
 
+TEST_CASE("cli: cluster lists and removes named readers", "[cli][cluster]") {
+  Machine alone;
+  alone.start();
+  alone.open({});
+  const Arguments status = {"cluster", "status", alone.address, "test"};
+  const Arguments remove = {"cluster", "remove-reader", alone.address, "test", "old"};
+  {
+    const varve::Reader reader = alone.log->open_reader("old").value();
+    REQUIRE(append_text(*alone.log, "job", {}));
+    check_complaint(run_varve({"cluster", "remove-reader", alone.address, "test", "odl"}), usage);
+    CHECK(run_varve(remove).exit == locked);
+  }
+  until_done({"cluster", "remove-reader", alone.address, "test", "old", "--dry-run"});
+  CHECK_THAT(run_varve(status).out, Catch::Contains("\nreader          old at 0, lag 1\n"));
+  CHECK(json_of(run_varve({"cluster", "status", alone.address, "test", "--json"}))["readers"] ==
+        json::parse(R"([{"name": "old", "offset": 0, "lag": 1}])"));
+  CHECK(run_varve(remove).exit == ok);
+  CHECK(alone.log->readers().value().empty());
+  CHECK_THAT(run_varve(status).out, !Catch::Contains("reader"));
+}
+
 TEST_CASE("cli: cluster join refuses who has a log of its own", "[cli][cluster]") {
   Trio trio;
   trio.append("ours");
