@@ -14,6 +14,7 @@
 #include "varve/detail/store/store.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
+#include "varve/journal.hpp"
 
 namespace varve::test {
 namespace {
@@ -97,6 +98,26 @@ TEST_CASE("reuse: a kill leaves no torn tail, and damage is still a loss", "[log
     scribble(active, frame.position.value, frame.end.value, 1);
     CHECK(fails_with(Log::open(memory_with(files), reusing()), Errc::corrupt, {"are lost"}));
   }
+}
+
+TEST_CASE("reuse: a journal's replay leaves no torn tail", "[log][reuse]") {
+  const auto disk = std::make_shared<FaultyStorage>(make_memory_storage());
+  Options options = reusing();
+  options.journal =
+      varve::Journal::open(make_memory_storage(), {.background = Background::manual}).value();
+  Log log = open_log(disk, options);
+  continue_in_reused_file(log);
+  while (log.segments().back().bytes < 10'000)
+    append_known(log, log.end_offset().value + 1, Ack::disk);
+  const auto medium = make_memory_storage();
+  REQUIRE(disk->copy_medium({.keep = 0}, *medium));
+  REQUIRE_FALSE(
+      any_file_holds(*medium, "record " + std::to_string((log.end_offset().value - 1) / 8 * 8)));
+
+  options.access = Access::read_only;
+  const Log replayed = open_log(medium, options);
+  CHECK(replayed.end_offset() == log.end_offset());
+  CHECK(replayed.recovery().torn.empty());
 }
 
 TEST_CASE("reuse: an old header that matches its checksum by chance is ignored", "[log][reuse]") {

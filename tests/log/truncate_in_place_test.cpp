@@ -70,6 +70,12 @@ TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log]
 TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log][truncate]") {
   LargeSegment large;
   const Offset end{GENERATE(1500U, 1501U)};
+  // A truncation without reuse leaves a copy, whose id has no order.
+  if (GENERATE(false, true)) {
+    REQUIRE(large.log.close());
+    REQUIRE(open_log(large.storage, {.reuse_segments = false}).truncate_suffix({1900}));
+    large.log = open_log(large.storage, {.background = Background::manual});
+  }
   REQUIRE(large.log.truncate_suffix(end));
   REQUIRE(append_text(large.log, "next", {}));
   Files files = copy_files(*large.storage);

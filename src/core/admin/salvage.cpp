@@ -269,7 +269,12 @@ class Salvager {
       const bool was_dropped = !segment.extent_known && segment.header && after.header &&
                                !segment.meta.is_compacted() &&
                                after.header->id > segment.header->id;
-      return was_dropped ? after.meta.base_offset : std::max(end, after.meta.base_offset);
+      // A suffix truncation leaves its records after the end that the next segment names.
+      const auto& begin = after.scan.begin;
+      const bool was_shortened = !segment.extent_known && segment.header && begin &&
+                                 begin->predecessor_id == segment.header->id;
+      return was_dropped || was_shortened ? after.meta.base_offset
+                                          : std::max(end, after.meta.base_offset);
     }
     return std::max(end, found_.manifest.least_end_offset());
   }

@@ -106,6 +106,8 @@ void Appender::expire_old_bytes(Deadline& next) {
   if (!segment || segment->space().old().bytes <= segment->frames_end()) return;
   be_called_in(next, FreeFiles::poll_interval);
   if (core_->free_files.may_keep_in_use(segment->space().old())) return;
+  // The next tick may be far away.
+  if (core_->options.background == Background::manual) return (void)erase_old_bytes();
   const auto begin = std::chrono::steady_clock::now();
   const auto erased = segment->space().erase_step();
   if (erased.value_or(false))

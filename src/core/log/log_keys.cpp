@@ -55,6 +55,7 @@ Result<void> Log::retire_key(std::uint32_t id) {
     if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(reencrypt(*log.editor, usage)));
   }
   // Deleted records may have that key too.
+  log.core->segments.forget_below(offset_max.value);  // a mapped file is not shortened
   log.appender->free_unused_files();
   return log.appender->erase_old_bytes();
 }

@@ -94,16 +94,18 @@ Result<void> Sealer::catch_up() {
 
 Result<void> Sealer::seal_all() {
   Changes changes;
+  std::vector<RolledSegment> unrecorded;
   MutexLock lock(versions_.locks.change);
   VARVE_TRY(appender_.paused(lock, [&](Appender::Pause& pause) -> Result<void> {
     const auto version = versions_.current();
-    const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
+    unrecorded = pause.end().unrecorded(*version);
     if (unrecorded.empty() || unrecorded.back().meta.info().offsets.empty()) return {};
     VARVE_TRY_ASSIGN(changes, pause.commit(seal_all_edit(*version, pause.end())));
     core_.counters.rolled.add(1);
-    finish(unrecorded, changes);
     return {};
   }));
+  (void)guarded([&] { finish(unrecorded, changes); });  // appends need not wait for it
+  unrecorded.clear();
   appender_.discard_spare();
   lock.unlock();
   report(changes);
@@ -131,8 +133,9 @@ Result<Offset> Sealer::roll_and_seal() {
 
 void Sealer::finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const {
   for (const auto& [meta, writer] : unrecorded) {
+    if (!has_segment(changes.sealed, meta.id)) continue;  // FreeFiles frees the others
     writer->release_rest();
-    if (has_segment(changes.sealed, meta.id)) (void)write_index(*writer, meta);
+    (void)write_index(*writer, meta);
   }
 }
 

@@ -69,8 +69,8 @@ int allocate(int fd, off_t size) noexcept;
 // Frees a range, which then reads as zeros. May fail with EOPNOTSUPP.
 int punch_hole(int fd, off_t begin, off_t size) noexcept;
 
-// Succeeds only if `fd` is the only descriptor or mapping of its file in any process, and makes others
-// wait in open(2) until release_lease(). Fails with EAGAIN if it is not, and otherwise if that is
+// Succeeds only if `fd` is the only descriptor or mapping of its file in any process, until
+// release_lease(); open(2) waits meanwhile, or fails with O_NONBLOCK. Fails with EAGAIN if it is not, and otherwise if that is
 // unknown. The application receives no signal.
 int take_lease(int fd) noexcept;
 void release_lease(int fd) noexcept;

@@ -7,6 +7,7 @@ import os
 import subprocess
 import tarfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 from common import create_topic, make_producer, read_all, send
@@ -69,6 +70,18 @@ class ReusedFiles(unittest.TestCase):
         self.check_values(reader.stdout.read().splitlines(), 7)
         self.assertNotRegex(reader.stderr.read().decode(), "corrupt|checksum|could not be read")
         self.check_values(self.read(self.log), 400)
+
+    def test_verify_beside_the_writer(self):
+        def verify():
+            return [subprocess.run([RELEASED, "verify", self.log], capture_output=True, text=True)
+                    for _ in range(20)]
+
+        self.produce_until_reused(self.segments()[-1])
+        with ThreadPoolExecutor() as pool:
+            runs = pool.submit(verify)
+            while not runs.done():
+                self.produce(1)
+        self.assertEqual([one.stdout + one.stderr for one in runs.result() if one.returncode], [])
 
     def test_a_linked_backup(self):
         backup = self.server.root / "backup"

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -192,7 +193,19 @@ class JournaledFrames {
       VARVE_TRY(to.allocate(whole_pages(run.end() + frame_header_bytes + end_frame_bytes)));
       VARVE_TRY(to.write_at({run.position}, run.data));
     }
-    return {};
+    if (!segment.header.is_reused() || runs.empty()) return {};
+    return blank_old_header(segment, to, {std::ranges::max_element(runs, {}, &Run::end)->end()});
+  }
+
+  // The journal lacks the open frame after its last one. Old bytes there would look like a torn tail.
+  static Result<void> blank_old_header(const SegmentFile& segment, StorageFile& to, Position at) {
+    alignas(frame_alignment) std::array<std::byte, frame_header_bytes> stored{};
+    VARVE_TRY(to.read_at(at, stored));
+    const FrameHeader header = load_frame_header(stored.data());
+    MemorySource unread;
+    const FrameReader frames(unread, segment.header.salt);
+    if (frames.valid_header(header, at) || frames.valid_open_header(header, at)) return {};
+    return to.write_zeros(at, at + frame_header_bytes);
   }
 
   Manifest manifest_{};

@@ -41,9 +41,12 @@ inline Result<void> blank_after(const SegmentFile& segment, Position end, const 
   StorageFile& file = *segment.file;
   std::vector<std::byte> read(64u << 10);
   VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
-  const std::uint64_t until = old_end && segment.header.is_reused()
-                                  ? std::min(size, old_end->value + frame_header_bytes)
-                                  : size;
+  std::uint64_t until = size;
+  if (segment.header.is_reused()) {
+    until = std::min(size, whole_pages(old_end.value_or(end).value + frame_header_bytes));
+    // That is faster than zeros, and no writer relies on the space.
+    if (!old_end && until < size) VARVE_TRY(file.erase({until}, {size}));
+  }
   // After a failed write-back it may hold what programs do not see any more.
   MediumSource medium(file, segment.name, size, read.size());
   for (std::uint64_t at = end.value; at < until;) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -44,10 +45,9 @@ class FreeFiles {
     wake_ = std::move(wake);
   }
 
-  // Only a log that begins segments often has a use for old files.
+  // Only a log that begins segments often has a use for old files. One thread at a time; never waits.
   void note_new_segment(std::int64_t created_ms) noexcept {
-    const std::lock_guard lock(mutex_);
-    begun_ms_ = {begun_ms_[1], created_ms};
+    earlier_begun_ms_ = std::exchange(last_begun_ms_, created_ms);
   }
 
   // Only segments that have left the start of the log are reused.
@@ -154,11 +154,12 @@ class FreeFiles {
   const LogId log_;
   const Options& options_;
   const CurrentVersion& current_;
+  std::int64_t last_begun_ms_ = no_time;
+  std::atomic<std::int64_t> earlier_begun_ms_{no_time};
 
   std::mutex mutex_;
   std::function<void()> wake_;
   std::vector<File> files_;  // oldest first
-  std::array<std::int64_t, 2> begun_ms_{no_time, no_time};
   std::array<Trimmed, kept_max> trimmed_{};
 };
 
@@ -255,7 +256,7 @@ inline std::uint64_t FreeFiles::total_bytes() const noexcept {
 
 inline bool FreeFiles::wants_another() const noexcept {
   const auto kept = static_cast<std::size_t>(std::ranges::count_if(files_, &File::is_kept));
-  return kept < kept_max && (is_forced() || is_within(begun_ms_[0], keep_time / 2));
+  return kept < kept_max && (is_forced() || is_within(earlier_begun_ms_, keep_time / 2));
 }
 
 inline Result<bool> FreeFiles::resize(const File& file, std::uint64_t bytes) const {
