@@ -18,9 +18,11 @@
 #include "c/checkpoint.h"
 #include "c/embedding.h"
 #include "c/log.h"
+#include "c/log_store.h"
 #include "c/options.h"
 #include "c/pins.h"
 #include "c/reader.h"
 #include "c/status.h"
+#include "c/write_ahead.h"
 
 #endif

@@ -32,6 +32,10 @@
 
 namespace varve::inline v0 {
 
+namespace detail {
+struct LogAccess;
+}  // namespace detail
+
 // The log. All members may be called from any thread, also while another one calls close(): they
 // finish or answer Errc::closed. Moving and destroying must not run beside anything, but a handler
 // of append_async() or submit() may destroy the Log.
@@ -386,6 +390,7 @@ class VARVE_EXPORT Log {
   void close_idle_files() noexcept;
 
  private:
+  friend struct detail::LogAccess;
   struct Impl;
   explicit Log(std::unique_ptr<Impl> impl) noexcept;
 

@@ -308,6 +308,12 @@ struct Options {
   // truncate_suffix() copies a segment. Nullopt: true for files of at least 1 MiB, while 256 MiB of
   // the disk are free.
   std::optional<bool> reuse_segments{};
+
+  // Keeps the disk space for a checkpoint that is up to this many bytes larger than the current one,
+  // so that Log::checkpoint succeeds on a full disk. The space is held by a spare file. While the
+  // disk has no room for it, appends that need a new segment fail with Errc::no_space. Zero: no
+  // space is kept.
+  std::uint64_t checkpoint_reserve_bytes = 0;
 };
 
 struct AppendOptions {

@@ -37,7 +37,7 @@ struct SnapshotOptions {
 
   // Takes only the segments that hold these offsets. The snapshot starts at `offsets->begin` and
   // ends where the last of those segments ends. Errors: Errc::offset_out_of_range if the range is
-  // empty or the log does not hold all of it. Such a snapshot has neither named pins nor a
+  // empty or the log does not hold all of it. Such a snapshot has no named pins, values or
   // checkpoint. nullopt: the whole log.
   std::optional<OffsetRange> offsets{};
 };

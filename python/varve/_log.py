@@ -54,6 +54,7 @@ class Log:
         reuse_segments: bool | None = None,
         backlog_bytes_max: int | None = None,
         async_bytes_max: int | None = None,
+        checkpoint_reserve_bytes: int | None = None,
         **untyped: NoReturn,
     ) -> None:
         """Opens the log, creates it if there is none, and recovers it after a crash.

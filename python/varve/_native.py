@@ -132,6 +132,11 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "checkpoint_close": [None, c_void_p],
     "checkpoint_offset": [c_uint64, c_void_p],
     "checkpoint_next": [c_int, c_void_p, POINTER(BytesView)],
+    "checkpoint_due": [ctypes.c_uint, c_void_p, c_uint64],  # not a status
+    "value_store": [c_int, c_void_p, c_char_p, Bytes],
+    "value_load": [c_int, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(c_size_t)],
+    "restart_at": [c_int, c_void_p, c_uint64],
+    "completions_sync": [c_int, c_void_p, c_uint64, c_void_p],
     "completions_open": [c_int, POINTER(c_void_p), POINTER(c_int)],
     "completions_close": [None, c_void_p],
     "completions_append": [c_int, c_void_p, c_uint64, c_void_p, POINTER(Record), c_size_t,

@@ -124,6 +124,8 @@ constexpr Setting<Options> log_settings[] = {
     {"async_bytes_max", [](Value v, Options& o) { return v.to(o.async_bytes_max); }},
     {"backlog_bytes_max", [](Value v, Options& o) { return v.to(o.backlog_bytes_max); }},
     {"batch_bytes_max", [](Value v, Options& o) { return v.to(o.batch_bytes_max); }},
+    {"checkpoint_reserve_bytes",
+     [](Value v, Options& o) { return v.to(o.checkpoint_reserve_bytes); }},
     {"compaction", [](Value v, Options& o) { return v.to(o.compaction); }},
     {"compaction.bytes_per_second", set_compaction<&Compaction::bytes_per_second>},
     {"compaction.delete_retention_ms", set_compaction<&Compaction::delete_retention>},

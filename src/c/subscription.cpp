@@ -2,10 +2,10 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "c/convert.hpp"
 #include "c/handle.hpp"
+#include "c/handlers.hpp"
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
 
@@ -17,25 +17,17 @@ namespace varve::inline v0::c {
 namespace {
 
 RecordHandler adapt(varve_record_handler handle, void* context, const StartGate& gate) {
-  return [handle, context, pass = gate.waiter(), first = true,
-          headers = std::vector<varve_header>()](const RecordView& record) mutable {
+  return [call = RecordCall(handle, context), pass = gate.waiter(),
+          first = true](const RecordView& record) mutable {
     if (std::exchange(first, false)) pass();
-    varve_record_view view{};
-    show(record, view);
-    show_headers(record, headers, view);
-    return handle(context, &view) == VARVE_OK;
+    return call(record);
   };
 }
 
 RestoreHandler adapt(varve_restore_handler restore, void* context, const StartGate& gate) {
-  return [restore, context, pass = gate.waiter()](CheckpointReader& reader) -> Result<void> {
+  return [restore, context, pass = gate.waiter()](CheckpointReader& reader) {
     pass();
-    varve_checkpoint lent{std::move(reader)};
-    const int status = restore(context, &lent);
-    reader = std::move(lent.reader);
-    if (lent.failure) return *lent.failure;
-    // A loop over varve_checkpoint_next ends with VARVE_END.
-    return result_of(status == VARVE_END ? VARVE_OK : status, "restore");
+    return call_restore(restore, context, reader);
   };
 }
 

@@ -7,7 +7,7 @@ function(varve_c_test name)
   set_tests_properties("c: ${name}" PROPERTIES LABELS c)
 endfunction()
 
-set(programs api blocks callbacks checkpoints compaction guide queue)
+set(programs api blocks callbacks checkpoints compaction guide queue stores)
 if(TARGET varve_compress AND TARGET varve_encrypt)
   list(APPEND programs modules)
 endif()
@@ -30,6 +30,7 @@ target_sources(varve_c_api PRIVATE layout.c)
 include("${PROJECT_SOURCE_DIR}/tests/docs/excerpt.cmake")
 varve_doc_excerpt(varve_c_guide library/c-api.md "Tail a log" consumer.inc)
 varve_doc_excerpt(varve_c_queue library/c-api.md "A durable queue" queue.inc)
+varve_doc_excerpt(varve_c_stores library/write-ahead-log.md "In C" write_ahead.inc)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()
@@ -53,7 +54,8 @@ else()
 endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
-foreach(part IN ITEMS package package_asyncio package_queue package_scans package_signals)
+foreach(part IN ITEMS package package_asyncio package_queue package_scans package_signals
+                      package_stores)
   varve_c_test(
     "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
     VARVE_C_LIBRARY=$<TARGET_FILE:${library}>

@@ -5,6 +5,15 @@ foreach(name IN ITEMS lsm_store outbox)
   set_tests_properties("examples: ${name} loses nothing when it is killed" PROPERTIES LABELS examples)
 endforeach()
 
+foreach(name IN ITEMS raft_store write_ahead_log)
+  foreach(test IN ITEMS kills full)
+    add_test(NAME "examples: ${name} loses nothing (${test})"
+             COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_stores.py" ${name} ${test}
+                     $<TARGET_FILE:example_${name}>)
+    set_tests_properties("examples: ${name} loses nothing (${test})" PROPERTIES LABELS examples SKIP_RETURN_CODE 77)
+  endforeach()
+endforeach()
+
 add_test(NAME "examples: event_loop stores and reads every record"
          COMMAND sh -c [[d=$(mktemp -d) && "$0" "$d/log"; rm -rf "$d"]] $<TARGET_FILE:example_event_loop>)
 set_tests_properties(

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "support/log_tools.hpp"
+#include "varve/values.hpp"
 
 namespace varve::test {
 
@@ -45,6 +46,12 @@ struct ExpectedLog {
     for (auto& pin : pins) pin.second = std::min(pin.second, end);
   }
 
+  void restart_at(std::uint64_t offset) {
+    records.clear();
+    end_at(offset);
+    start_min = start_max = durable = offset;
+  }
+
   // After a change of the checkpoint or of a pin.
   void allow_trim() {
     if (!checkpoint) return;
@@ -69,6 +76,7 @@ struct ExpectedLog {
     std::map<std::string, std::uint64_t> stored_pins;
     for (const NamedPin& pin : log.pins().value()) stored_pins[pin.name] = pin.offset.value;
     REQUIRE(stored_pins == pins);
+    REQUIRE((load_value(log, "vote").value() == vote));
   }
 
   // A record may be absent only if compaction has seen a later one with its key.
@@ -100,6 +108,7 @@ struct ExpectedLog {
   std::set<std::uint64_t> batch_ends{0};
   std::optional<Checkpoint> checkpoint{};
   std::map<std::string, std::uint64_t> pins{};
+  std::optional<std::string> vote{};
 };
 
 }  // namespace varve::test

@@ -66,6 +66,10 @@ class Run {
     if (draws("prefixes")) offer("truncate_prefix", &Run::truncate_prefix);
     if (draws("suffixes")) offer("truncate_suffix", &Run::truncate_suffix);
     if (draws("snapshots")) offer("snapshot", &Run::take_snapshot);
+    if (draws("restarts")) offer("restart_at", &Run::restart);
+    if (draws("values")) offer("store_value", &Run::store_vote);
+    if (draws("sync_async")) offer("sync_async", &Run::sync_later, 2);
+    reserves_ = draws("reserve");
     reads_apart_ = draws("read-only");
     reuses_ = draws("reuse");
     open();
@@ -104,6 +108,7 @@ class Run {
     options.environment = environment_;
     options.journal = journal_;
     options.reuse_segments = reuses_;
+    if (reserves_) options.checkpoint_reserve_bytes = 1000;
     options.cipher = cipher_of(first_key_, keys_);
     if (compresses_) options.compression.codec = run_codec();
     if (expected_.compacts) options.compaction = Compaction{.key_map_bytes = 1u << 16};
@@ -154,6 +159,17 @@ class Run {
       ++seen.count;
     };
     log_->append_async(Batch(records).records(), {ack}, done).value();
+  }
+
+  void sync_later() {
+    auto done = [&seen = seen_, turn = accepted_++,
+                 end = expected_.end](const Result<void>& result) {
+      if (!result) ++seen.failed;
+      if (seen.count != turn) ++seen.misplaced;
+      if (result) seen.durable = end;
+      ++seen.count;
+    };
+    sync_async(*log_, done).value();
   }
 
   // Only reads are preceded by this. Every other call has to follow the queued appends by itself.
@@ -263,6 +279,25 @@ class Run {
     REQUIRE(log_->end_offset().value == offset);
   }
 
+  void restart() {
+    const std::uint64_t offset = expected_.checkpoint && random().one_in(2)
+                                     ? expected_.checkpoint->offset
+                                     : random().below(expected_.end + 10);
+    const auto done = restart_at(*log_, {offset});
+    if (expected_.checkpoint && offset != expected_.checkpoint->offset) {
+      REQUIRE(fails_with(done, Errc::invalid_argument));
+      return;
+    }
+    done.value();
+    await_handlers();
+    expected_.restart_at(offset);
+  }
+
+  void store_vote() {
+    expected_.vote = random().text(random().below(random().one_in(10) ? 6000 : 100));
+    store_value(*log_, "vote", bytes(*expected_.vote)).value();
+  }
+
   void take_snapshot() {
     const auto copy = make_memory_storage();
     log_->snapshot(*copy, {.time_percent = 100}).value();
@@ -336,6 +371,7 @@ class Run {
   bool journals_ = false;
   bool reads_apart_ = false;
   bool reuses_ = false;
+  bool reserves_ = false;
 
   ExpectedLog expected_;
   Completions seen_;

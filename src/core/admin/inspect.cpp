@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "maintenance/pin_file.hpp"
+#include "maintenance/value_file.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
@@ -77,6 +78,8 @@ Result<VerifyReport> verify_log(StorageBackend& storage, const Progress& progres
   if (view.damage) report.damage.push_back(*view.damage);
   VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
   report.damage.insert(report.damage.end(), pins_damage.begin(), pins_damage.end());
+  VARVE_TRY_ASSIGN(const auto values_damage, check_values(storage, found.manifest.log));
+  if (values_damage) report.damage.push_back(*values_damage);
   VARVE_TRY(verify_listed_checkpoint(storage, found.manifest, progress, report));
   report.torn = std::move(found.torn);
   report.unknown_files = std::move(found.inventory.unknown);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "maintenance/pin_file.hpp"
+#include "maintenance/value_file.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -75,7 +76,7 @@ class Salvager {
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     if (journaled.damage()) found_.damage.push_back(*journaled.damage());
-    VARVE_TRY(set_aside_damaged_pins());
+    VARVE_TRY(set_aside_pins_and_values());
     VARVE_TRY(choose_checkpoint());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
@@ -92,8 +93,10 @@ class Salvager {
     return replace_damaged();
   }
 
-  Result<void> set_aside_damaged_pins() {
-    VARVE_TRY_ASSIGN(const auto damage, check_pins(storage_, found_.manifest.log));
+  Result<void> set_aside_pins_and_values() {
+    VARVE_TRY_ASSIGN(auto damage, check_pins(storage_, found_.manifest.log));
+    VARVE_TRY_ASSIGN(const auto of_values, check_values(storage_, found_.manifest.log));
+    if (of_values) damage.push_back(*of_values);
     if (damage.empty()) return {};
     report_.needed = true;
     for (const Damage& one : damage) {

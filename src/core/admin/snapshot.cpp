@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "maintenance/reader_pins.hpp"
+#include "maintenance/value_file.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/file_copy.hpp"
@@ -431,6 +432,8 @@ class Snapshotter {
     manifest_.replicated = manifest_.truncating = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) VARVE_TRY(copy_pins(from_, to_, manifest_.log, report_.offsets.end));
+    // After the records, so that a stored term or vote is not older than they are.
+    if (!options_.offsets) VARVE_TRY(copy_values(from_, to_, manifest_.log));
     VARVE_TRY(copy_key_markers(from_, to_));
     VARVE_TRY(to_.sync_names());
     return store_manifest(to_, manifest_);

@@ -16,8 +16,11 @@ target_sources(
   log_pins.cpp
   log_readers.cpp
   log_replica_readers.cpp
+  log_store.cpp
+  log_values.cpp
   plain_image.cpp
   replica_image.cpp
   replica_reader.cpp
   replica_repair.cpp
-  replica_writer.cpp)
+  replica_writer.cpp
+  write_ahead.cpp)

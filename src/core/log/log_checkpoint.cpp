@@ -13,6 +13,54 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
+namespace {
+
+// Lends the log's spare file to one checkpoint, and makes the next spare when it is destroyed.
+class ReserveLoan {
+ public:
+  explicit ReserveLoan(LogCore& core) noexcept : core_(core) {}
+  ReserveLoan(const ReserveLoan&) = delete;
+  ReserveLoan& operator=(const ReserveLoan&) = delete;
+  ~ReserveLoan() {
+    end();
+    (void)guarded([&] { while_locked([&] { (void)core_.checkpoint_reserve.renew(); }); });
+  }
+
+  void lend_to(CheckpointOutput& output) {
+    while_locked([&] {
+      (void)core_.checkpoint_reserve.renew();  // a smaller spare helps too
+      is_lent_ = core_.checkpoint_reserve.lend(output.meta().name());
+      if (is_lent_) output.overwrite_file();
+    });
+  }
+
+  // Must precede whatever frees disk space.
+  void end() noexcept {
+    if (std::exchange(is_lent_, false)) core_.checkpoint_reserve.end_loan();
+  }
+
+ private:
+  // The files of a closed log may belong to another writer.
+  template <class Use>
+  void while_locked(const Use& use) {
+    if (!core_.checkpoint_reserve.is_kept()) return;
+    const MutexLock lock(core_.locks.change);
+    if (!core_.retired.load()) use();
+  }
+
+  LogCore& core_;
+  bool is_lent_ = false;
+};
+
+Result<void> write_state(CheckpointOutput& output, const Cipher* cipher, const SaveHandler& save) {
+  if (cipher == nullptr) return save(output);
+  EncryptingWriter writer(*cipher, output.meta(), output);
+  VARVE_TRY(save(writer));
+  return writer.finish();
+}
+
+}  // namespace
+
 Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
                                        const CheckpointOptions& options) {
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
@@ -44,15 +92,13 @@ Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, c
                                                    const PrefixTrimmer::Check& check) const {
   const std::uint64_t id =
       checkpoint_id(random_bits(core->options.environment.get()), cipher != nullptr);
+  ReserveLoan loan(*core);  // outlives the file of a failed checkpoint
   CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
                           &core->closed);
-  if (cipher != nullptr) {
-    EncryptingWriter writer(*cipher, output.meta(), output);
-    VARVE_TRY(save(writer));
-    VARVE_TRY(writer.finish());
-  } else {
-    VARVE_TRY(save(output));
-  }
+  loan.lend_to(output);
+  const Result<void> saved = write_state(output, cipher, save);
+  loan.end();
+  if (!saved) return saved.error();
   VARVE_TRY(output.finish());
   CheckpointMeta meta = output.meta();
   meta.trim_offset = like.trim_offset;

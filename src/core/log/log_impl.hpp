@@ -14,6 +14,7 @@
 #include "log/callback_appends.hpp"
 #include "log/replica_writer.hpp"
 #include "maintenance/maintenance.hpp"
+#include "maintenance/value_file.hpp"
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
 #include "varve/detail/base/dispose.hpp"
@@ -56,6 +57,19 @@ struct Log::Impl {
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
+
+  // Held during the file's I/O. Closing takes it once after it has set `closed`.
+  std::mutex values_mutex{};
+  std::optional<detail::ValueFile> values{};  // from its first use on
+
+  // Where checkpoint_due() has last found the checkpoint's offset in a sealed segment.
+  struct ReplayStart {
+    std::mutex mutex;
+    std::uint64_t segment_id = 0;
+    Offset offset{};
+    std::uint64_t position = 0;
+  };
+  ReplayStart replay_start;
 
   // Open for reading only.
   std::shared_ptr<detail::Follower> follower{};
@@ -247,6 +261,11 @@ struct Log::Impl {
                                                        const NamedReaderOptions& options);
   Result<void> remove_replica_position(std::string_view name);
   Result<detail::PinList> list_replica_positions() const;
+};
+
+// For the free functions that act on a Log.
+struct detail::LogAccess {
+  static Log::Impl& impl(const Log& log) noexcept { return *log.impl_; }
 };
 
 }  // namespace varve::inline v0

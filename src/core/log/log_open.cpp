@@ -241,6 +241,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.log_bytes_max != 0 ||
       recovered.end.next_position >= VersionSet::spare_from_bytes)
     versions->reserve_space();
+  (void)core->checkpoint_reserve.renew();  // the log must open on a full disk too
   maintenance->warn_of_clock_skew();
   if (core->options.replicator) {
     core->replicated = true;
@@ -426,6 +427,7 @@ Result<void> Log::Impl::close_writer() {
   callbacks->close();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
+  { const std::lock_guard in_progress(values_mutex); }
   closed_within = works_here();
   stop_background();
   callbacks->run();                // submit() was accepted until the appender closed

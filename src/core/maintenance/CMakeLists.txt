@@ -12,4 +12,5 @@ target_sources(
   reader_pins.cpp
   sealer.cpp
   segment_ages.cpp
-  segment_prefix.cpp)
+  segment_prefix.cpp
+  value_file.cpp)

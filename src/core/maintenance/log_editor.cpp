@@ -180,6 +180,30 @@ Result<void> LogEditor::skip_to(Offset new_start) {
   return restarted ? Result<void>() : trimmer.truncate_prefix(new_start);
 }
 
+// The offsets from there on may have had records, so it needs the steps of a suffix truncation.
+Result<void> LogEditor::reset_to(Offset offset) {
+  Changes changes;
+  const auto reset = [&](Appender::Pause& pause, const MutexLock& lock) -> Result<void> {
+    VARVE_TRY(check_start_keeps_checkpoint(core, offset));
+    VARVE_TRY(check_end_keeps_checkpoint(core, offset));
+    VARVE_TRY_ASSIGN(
+        changes, pause.commit(reuse_offsets_edit(*versions.current(), pause.end(), offset.value)));
+    core.pins.lower_to(offset.value);
+    return versions.complete([&]() -> Result<void> {
+      VARVE_TRY(remove_truncated(versions));
+      return pins.lower_to(offset, lock);
+    });
+  };
+  VARVE_TRY(change_end(reset));
+  const std::uint64_t removed = changes.removed.size();
+  if (offset.value < changes.old_end)
+    core.events.write(events::suffix_truncated, changes.old_end, offset, removed);
+  if (offset.value > changes.old_start)
+    core.events.write(events::records_forgotten, "restart_at", changes.old_start, offset, removed);
+  sealer.report(changes);
+  return {};
+}
+
 Result<void> LogEditor::store_checkpoint(const CheckpointMeta& checkpoint,
                                          const PrefixTrimmer::Check& check) {
   {

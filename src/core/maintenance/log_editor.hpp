@@ -25,6 +25,7 @@ struct LogEditor {
 
   Result<void> truncate_suffix(Offset new_end);
   Result<void> skip_to(Offset new_start);
+  Result<void> reset_to(Offset offset);  // see restart_at() in log_store.hpp
 
   // Makes a complete checkpoint file the log's, and trims the log as far as that is allowed now.
   // `check` is called last, under the change lock.

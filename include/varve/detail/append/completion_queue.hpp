@@ -269,10 +269,10 @@ class CompletionQueue {
       Result<void> durable = one.is_submission() ? Error(Errc::failed)
                                                  : Error(std::make_error_code(std::errc::io_error));
       (void)guarded([&] { durable = sync_to((*one.result)->end.value); });
-      if (durable)
-        core_.counters.durable_append_time.add(durable_at - one.called);
-      else
+      if (!durable)
         finish(one, std::move(durable).error());
+      else if (!(*one.result)->empty())  // sync_async is no append
+        core_.counters.durable_append_time.add(durable_at - one.called);
     }
     if (waited) flusher_.tell_shared();
   }

@@ -34,6 +34,9 @@ class CheckpointOutput final : public CheckpointWriter {
     if (created_ && !kept_) (void)guarded([&] { (void)storage_.remove(meta_.name()); });
   }
 
+  // Says that the file exists and holds disk space. It is overwritten, and shortened at the end.
+  void overwrite_file() noexcept { created_ = overwrites_ = true; }
+
   Result<void> write(Bytes data) override {
     return unless_failed([&]() -> Result<void> {
       while (!data.empty()) {
@@ -52,6 +55,7 @@ class CheckpointOutput final : public CheckpointWriter {
   Result<void> finish() {
     return unless_failed([&]() -> Result<void> {
       VARVE_TRY(write_block(true));
+      if (overwrites_) VARVE_TRY(file_->resize(end_.value));
       VARVE_TRY(file_->sync());
       file_.reset();
       return {};
@@ -80,12 +84,14 @@ class CheckpointOutput final : public CheckpointWriter {
       return Error(Errc::closed, "the log was closed while the checkpoint was written");
     if (!file_) {
       created_ = true;
-      VARVE_TRY_ASSIGN(file_, storage_.open(meta_.name(), OpenMode::create));
+      VARVE_TRY_ASSIGN(
+          file_, storage_.open(meta_.name(), overwrites_ ? OpenMode::write : OpenMode::create));
       VARVE_TRY(file_->write_at({0}, encode_checkpoint_header(header_)));
     }
     const Bytes data = Bytes(block_).subspan(checkpoint_block_header_bytes);
     std::ranges::copy(checkpoint_block_header(header_, blocks_, data, last), block_.begin());
     VARVE_TRY(file_->write_at(header_.block_position(blocks_), block_));
+    end_ = header_.block_position(blocks_) + block_.size();
     block_.resize(checkpoint_block_header_bytes);
     if (++blocks_ % blocks_per_sync != 0) return {};
     VARVE_TRY(file_->sync());
@@ -100,8 +106,10 @@ class CheckpointOutput final : public CheckpointWriter {
   std::unique_ptr<StorageFile> file_{};
   std::vector<std::byte> block_ = std::vector<std::byte>(checkpoint_block_header_bytes);
   std::uint64_t blocks_ = 0;  // written
+  Position end_{};            // of the last of them
   Result<void> status_{};
   bool created_ = false;
+  bool overwrites_ = false;
   bool kept_ = false;
 };
 

@@ -20,6 +20,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/policy/policies.hpp"
+#include "varve/detail/state/checkpoint_reserve.hpp"
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
@@ -85,6 +86,7 @@ struct LogCore {
   Pins pins;
   Truncations& truncations = current.truncations();
   CurrentCheckpoint checkpoint{current};
+  CheckpointReserve checkpoint_reserve{*storage, checkpoint, options};
   StructureLocks locks;
   Failure failure;
   Counters counters;

@@ -22,6 +22,8 @@ inline constexpr std::string_view ring_names[] = {"0.ring", "1.ring"};
 inline constexpr std::string_view ring_proof_name = "PROOF";
 inline constexpr std::string_view pins_name = "PINS";
 inline constexpr std::string_view pins_new_name = "PINS.new";
+inline constexpr std::string_view values_name = "VALUES";
+inline constexpr std::string_view values_new_name = "VALUES.new";
 inline constexpr std::string_view readers_name = "READERS";
 inline constexpr std::string_view reader_pin_suffix = ".pin";
 inline constexpr std::string_view reader_pin_new_suffix = ".pin.new";
@@ -35,6 +37,7 @@ inline constexpr std::string_view salvage_new_suffix = ".log.new";
 inline constexpr std::string_view compact_suffix = ".compact";
 inline constexpr std::string_view free_suffix = ".free";
 inline constexpr std::string_view checkpoint_suffix = ".checkpoint";
+inline constexpr std::string_view checkpoint_spare_name = "CHECKPOINT.spare";
 inline constexpr std::size_t base_offset_digits = 20;
 
 // "00000000000000524288.log": sorts by name as by offset.
@@ -111,7 +114,8 @@ inline bool is_varve_name(std::string_view name) {
   return name == manifest_name || name == manifest_new_name || name == lock_name ||
          name == spare_name || name == replica_name || name == pins_name || name == pins_new_name ||
          name == staged_name || name == journal_name || name == ring_names[0] ||
-         name == ring_names[1] || name == ring_proof_name ||
+         name == ring_names[1] || name == ring_proof_name || name == values_name ||
+         name == values_new_name || name == checkpoint_spare_name ||
          name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||

@@ -124,6 +124,15 @@ inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paus
   return edit;
 }
 
+// Removes all records, and begins a new epoch at `start`, which may have been used before.
+inline VersionEdit reuse_offsets_edit(const LogVersion& version, const PausedEnd& paused,
+                                      std::uint64_t start) {
+  VersionEdit edit = restart_edit(version, paused, start, version.facts->checkpoint);
+  edit.epoch = paused.epoch + 1;
+  edit.keeps_epoch = true;
+  return edit;
+}
+
 // Cuts a replica inside the segment `last`, in which it then continues.
 inline VersionEdit cut_edit(const LogVersion& version, const PausedEnd& paused,
                             ReopenedSegment last) {
