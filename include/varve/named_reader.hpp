@@ -36,9 +36,17 @@ struct NamedReaderOptions {
 
   Visible visible = Visible::committed;
 
-  // The position stops holding back deletion when it was neither opened nor committed for this
-  // long. Zero: never. nullopt: never for a new name, unchanged for an existing one.
+  // The position stops holding back deletion when for this long it was not opened or committed, and
+  // its Reader has not waited. A Reader waits in wait() and watch(), and whenever a read finds no
+  // record; it then renews a position that has used a quarter of this time. Zero: never. nullopt:
+  // never for a new name, unchanged for an existing one.
   std::optional<std::chrono::milliseconds> expire_after{};
+
+  // What a commit survives. Ack::disk takes one sync. Ack::os takes none, and after a power loss the
+  // Reader may resume at an earlier commit. Deletion follows only synced commits, so the position is
+  // still synced when it passes the end of a segment, when the Reader waits and the last sync is a
+  // second old, and when the Reader is destroyed. A replicated log always commits to a quorum.
+  Ack ack = Ack::disk;
 };
 
 }  // namespace varve::inline v0

@@ -101,9 +101,9 @@ class VARVE_EXPORT Reader {
   // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty).
   Result<Watch> watch(WatchHandler ready) const;
 
-  // Durably stores next_offset() as the position of a named reader (see named_reader.hpp). It needs
-  // no free disk space, and leaves the current record valid. It does not sync the records: if a
-  // crash or Log::truncate_suffix removes some, the position moves back to the first of them.
+  // Stores next_offset() as the position of a named reader, as durably as NamedReaderOptions::ack
+  // says. It needs no free disk space, and leaves the current record valid. It does not sync the
+  // records: if a crash or Log::truncate_suffix removes some, the position moves back to the first.
   //
   // Errors after which nothing is stored: that of status(), Errc::corrupt for earlier damage that no
   // call has returned yet, and EIO if the disk failed under the last records. Others:

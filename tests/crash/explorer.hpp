@@ -63,6 +63,7 @@ class Explorer {
     else if (random_.one_in(2))
       kind.retention_bytes = 3 * small_segment;
     kind.reuses = !random_.one_in(3);
+    kind.has_reader = !kind.is_replica && random_.one_in(3);
     machine_.disks.logs.push_back(make_disk(std::move(name)));
     machine_.logs.emplace_back(random_.bits(), kind);
   }

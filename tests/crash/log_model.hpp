@@ -10,6 +10,7 @@
 #include "checkpoint_journal.hpp"
 #include "disks.hpp"
 #include "pin_journal.hpp"
+#include "reader_journal.hpp"
 #include "replica_journal.hpp"
 #include "support/journal.hpp"
 #include "support/lone_replicator.hpp"
@@ -25,6 +26,7 @@ struct LogKind {
   bool is_replica = false;  // each entry has one record, so indexes equal offsets
   bool compacts = false;
   bool stores_checkpoints = false;
+  bool has_reader = false;
   bool grows = false;   // its segments start small, so appends prepare their own pages
   bool reuses = false;  // its small segments are reused, shrunk in steps and truncated in place
   std::uint64_t retention_bytes = 0;
@@ -81,6 +83,7 @@ struct LogModel {
   void note(Crash crash) {
     if (crash == Crash::kill && !may_fail) return;
     records.lost_power();
+    reader.lost_power();
     replica.lost_power();
   }
 
@@ -90,6 +93,7 @@ struct LogModel {
     std::string what = check_records(log);
     if (what.empty()) what = checkpoints.check(log);
     if (what.empty()) what = pins.check(log);
+    if (what.empty()) what = reader.check(log);
     if (what.empty() && opened.replica != nullptr) what = replica.check(*opened.replica);
     if (what.empty() && log.durable_offset() != log.end_offset())
       what = "what was recovered is not durable";
@@ -105,6 +109,7 @@ struct LogModel {
   LogKind kind;
   Journal records;
   PinJournal pins{};
+  ReaderJournal reader{};
   CheckpointJournal checkpoints{};
   ReplicaJournal replica{};
   Offset compacted_below{};

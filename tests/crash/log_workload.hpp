@@ -26,9 +26,12 @@ class LogWorkload {
     if (replica_ != nullptr) return step_replica();
     if (model_.kind.compacts && random_.one_in(10)) return compact();
     if (model_.kind.stores_checkpoints && random_.one_in(6)) return change_checkpoint();
+    if (model_.kind.has_reader && random_.one_in(3)) return consume();
     switch (random_.below(14)) {
       case 0:
         if (model_.kind.compacts) model_.compacted_below = log_.end_offset();
+        // ReaderJournal checks that the start stays below the reader.
+        if (model_.reader.may_exist()) model_.records.allow_start(start_without_reader());
         return expect(model_.records.tick(log_, model_.kind.retention_bytes, retained_from()),
                       "tick");
       case 1:
@@ -68,7 +71,11 @@ class LogWorkload {
       if (replica_ == nullptr) return model_.records.truncate_suffix(log_, new_end);
       return model_.records.truncate_suffix(new_end, [&] { return truncate_replica(new_end); });
     };
-    expect(model_.pins.lower_to(new_end, truncate), "truncate_suffix");
+    const auto truncated = model_.pins.lower_to(new_end, truncate);
+    if (truncated) model_.reader.lower_to(new_end);
+    expect(truncated, "truncate_suffix");
+    released_ = std::min(released_, new_end.value);
+    reader_.reset();
   }
 
   void close() {
@@ -104,6 +111,7 @@ class LogWorkload {
   void truncate_prefix() {
     const std::uint64_t held = log_.end_offset() - log_.start_offset();
     const Offset start = log_.start_offset() + random_.below(held / 3 + 1);
+    model_.reader.allow_start(start);
     static_cast<void>(model_.records.truncate_prefix(
         log_, std::min(start, model_.checkpoints.offset().value_or(start))));
   }
@@ -117,10 +125,43 @@ class LogWorkload {
     expect(pinned, "pin");
   }
 
+  // Reads a few records and commits them, mostly forwards.
+  void consume() {
+    if (!reader_ || random_.one_in(8)) {
+      reader_.reset();
+      reader_ack_ = random_.one_in(2) ? Ack::os : Ack::disk;
+      auto opened = model_.reader.open(log_, reader_ack_);
+      expect(opened, "open_reader");
+      if (!opened) return;
+      reader_ = *std::move(opened);
+    }
+    const Offset start = log_.start_offset();
+    for (std::uint64_t left = random_.between(1, 3); left > 0; --left) {
+      const Offset step = reader_->next_offset() + random_.below(5);
+      reader_->seek(std::clamp(random_.one_in(10) ? step - 6 : step, start, log_.end_offset()));
+      const Offset offset = reader_->next_offset();
+      released_ = std::min(released_, offset.value);
+      const auto committed = model_.reader.commit(*reader_, offset, reader_ack_);
+      if (committed && reader_ack_ != Ack::os) released_ = offset.value;
+      expect(committed, "commit");
+    }
+  }
+
+  // Below this, no pin and no reader needs records.
+  std::optional<std::uint64_t> pinned_from() const {
+    if (!model_.reader.may_exist()) return model_.pins.lowest();
+    return std::min(released_, model_.pins.lowest().value_or(released_));
+  }
+
   std::optional<std::uint64_t> retained_from() const {
     const auto checkpoint = model_.checkpoints.offset();
-    if (!checkpoint) return model_.pins.lowest();
-    return std::min(checkpoint->value, model_.pins.lowest().value_or(checkpoint->value));
+    if (!checkpoint) return pinned_from();
+    return std::min(checkpoint->value, pinned_from().value_or(checkpoint->value));
+  }
+
+  Offset start_without_reader() const {
+    if (model_.kind.retention_bytes == 0) return {};
+    return std::min(log_.end_offset(), Offset{model_.pins.lowest().value_or(offset_max.value)});
   }
 
   // Some checkpoints are beyond the end, and some keep records that they include.
@@ -130,9 +171,10 @@ class LogWorkload {
     const Offset lowest = std::min(end, std::max(log_.start_offset(), model_.compacted_below));
     const Offset offset =
         random_.one_in(5) ? end + random_.between(1, 50) : lowest + random_.below(end - lowest + 1);
+    if (offset > end) model_.reader.allow_start(offset);
     if (offset > end && !model_.checkpoints.offset() && random_.one_in(2)) return skip_to(offset);
     const Offset trim{offset.value - (offset <= end ? random_.below(offset.value + 1) / 8 : 0)};
-    const Offset pinned{model_.pins.lowest().value_or(trim.value)};
+    const Offset pinned{pinned_from().value_or(trim.value)};
     store_checkpoint(offset, trim, offset > end ? offset : std::min(trim, pinned));
   }
 
@@ -228,6 +270,9 @@ class LogWorkload {
 
   Log log_;
   ReplicaLog* const replica_;  // null: it is no replica
+  std::optional<Reader> reader_{};
+  Ack reader_ack_ = Ack::disk;
+  std::uint64_t released_ = 0;  // the reader is known to hold no record below it
   LogModel& model_;
   Random& random_;
   Findings& findings_;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "reader_journal.hpp"
 #include "varve/log.hpp"
 
 namespace varve::test {
@@ -49,6 +50,7 @@ class PinJournal {
     std::string text;
     for (const NamedPin& pin : *stored) {
       if (pin.offset > log.end_offset()) return "pin " + pin.name + " is beyond the end";
+      if (pin.name == ReaderJournal::name) continue;
       found[pin.name] = pin.offset.value;
       text += " " + pin.name + "=" + std::to_string(pin.offset.value);
     }

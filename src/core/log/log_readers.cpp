@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "log/log_impl.hpp"
+#include "maintenance/local_position.hpp"
 #include "maintenance/named_pins.hpp"
 #include "maintenance/reader_pins.hpp"
 #include "read/reader_impl.hpp"
@@ -15,41 +16,15 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
-namespace {
-
-class LocalPosition final : public ReaderPosition {
- public:
-  LocalPosition(std::shared_ptr<LogCore> core, std::string_view name, PinOptions options)
-      : core_(std::move(core)), name_(name), options_(options) {}
-
-  Result<void> store(Offset offset, Epoch epoch) override {
-    if (core_->failure.happened()) return core_->failure.answer();
-    VARVE_TRY(pin_as_reader(*core_, name_, offset, epoch, options_));
-    core_->position_moved(offset);
-    return {};
-  }
-
- private:
-  const std::shared_ptr<LogCore> core_;
-  const std::string name_;
-  const PinOptions options_;
-};
-
-}  // namespace
-
 Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
                                                       const NamedReaderOptions& options) {
   VARVE_TRY(editor ? report_failure(editor->pins.allow_readers())
                    : check_readers_may_pin(*core->storage));
-  auto position = std::make_unique<LocalPosition>(core, name, PinOptions{options.expire_after});
+  auto position = std::make_unique<LocalPosition>(core, name, options);
   const Epoch epoch = core->known_epoch();
   VARVE_TRY_ASSIGN(const PinList pins, list_pins(name));
   if (const auto pin = find_named_pin(pins, name)) {
-    if (options.expire_after || pin->expire_after.count() != 0) {
-      // If its records are gone, the first read reports that.
-      auto renewed = position->store(pin->offset, epoch);
-      if (!renewed && renewed.error() != Errc::offset_out_of_range) return renewed.error();
-    }
+    VARVE_TRY(position->resume(*pin, epoch));
     return OpenedPosition{std::move(position), pin->offset};
   }
   for (int attempt = 1;; ++attempt) {  // retention may move the start meanwhile

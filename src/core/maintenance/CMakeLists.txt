@@ -4,6 +4,7 @@ target_sources(
   cleaner.cpp
   key_map.cpp
   key_spill.cpp
+  local_position.cpp
   log_editor.cpp
   maintenance.cpp
   named_pins.cpp

@@ -231,14 +231,27 @@ Result<PinList> NamedPins::list_all(std::string_view name) const {
   return with_reader_pins(list(), *core_.storage, *log, name);
 }
 
-Result<std::optional<Hold>> NamedPins::lowest(LogTime time) const {
+Result<std::optional<Hold>> NamedPins::lowest(LogTime time, std::uint64_t enough) const {
   const HoldKind kind = core_.replicated ? HoldKind::pin : HoldKind::reader;
-  if (has_readers_) {
-    VARVE_TRY_ASSIGN(const PinList all, list_all());
-    return lowest_unexpired(all, kind, time);
+  std::unique_lock lock(mutex_);
+  if (!has_readers_) return lowest_unexpired(pins_, kind, time);
+  const std::string likely = last_lowest_;
+  lock.unlock();
+  const auto lowest_with = [&](PinList pins, std::string_view name) -> Result<std::optional<Hold>> {
+    const auto log = core_.current.facts();
+    VARVE_TRY_ASSIGN(
+        pins, with_reader_pins(std::move(pins), *core_.storage, *log, name, PinState::durable));
+    return lowest_unexpired(pins, kind, time);
+  };
+  if (enough != 0 && !likely.empty()) {
+    const auto own = find(likely);
+    VARVE_TRY_ASSIGN(auto hold, lowest_with(own ? PinList{*own} : PinList(), likely));
+    if (hold && hold->offset < enough) return hold;
   }
-  const std::lock_guard lock(mutex_);
-  return lowest_unexpired(pins_, kind, time);
+  VARVE_TRY_ASSIGN(auto hold, lowest_with(list(), {}));
+  lock.lock();
+  last_lowest_ = hold ? hold->owner : std::string();
+  return hold;
 }
 
 Result<TrimPass> NamedPins::begin_trim() const {

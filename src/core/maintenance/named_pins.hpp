@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "maintenance/pin_file.hpp"
@@ -59,8 +60,9 @@ class NamedPins {
   bool has_readers() const noexcept { return has_readers_; }
   Result<PinList> list_all(std::string_view name = {}) const;
 
-  // The lowest pin that has not expired. Without replicas, a named reader is such a pin too.
-  Result<std::optional<Hold>> lowest(LogTime time) const;
+  // The lowest pin that has not expired. Without replicas, a named reader is such a pin too. Any
+  // pin below `enough` may be returned instead, which usually saves reading all but one file.
+  Result<std::optional<Hold>> lowest(LogTime time, std::uint64_t enough = 0) const;
 
   // To be held, under the change lock, from before lowest() until the start has moved.
   Result<TrimPass> begin_trim() const;
@@ -80,8 +82,9 @@ class NamedPins {
   LogCore& core_;
   PinFile file_;
   std::atomic<bool> has_readers_{false};  // set under the change lock
-  mutable std::mutex mutex_;              // of pins_; never held during I/O
+  mutable std::mutex mutex_;              // of the next two; never held during I/O
   PinList pins_;
+  mutable std::string last_lowest_;  // the name that lowest() found when it last read all files
 };
 
 }  // namespace varve::inline v0::detail

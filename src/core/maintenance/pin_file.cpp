@@ -29,10 +29,14 @@ constexpr std::size_t pin_fixed_bytes = 25;
 constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
 constexpr std::size_t reader_slot_bytes = 4096;
+constexpr std::uint32_t commit_revision = 1;
+// Replaces the first byte of the magic, so that earlier releases skip the copy.
+constexpr std::array retired_mark{std::byte{'v'}};
 
 struct PinCopy {
   std::uint64_t generation = 0;
   PinList pins{};
+  std::uint32_t revision = 0;
 };
 
 struct PinCopies {
@@ -47,7 +51,8 @@ Error damaged_pins(const std::string& what, std::string_view file = pins_name) {
       what + "; after a salvage, or after deleting the file, create the pins again");
 }
 
-std::vector<std::byte> encode_pins(const PinList& pins, LogId log, std::uint64_t generation) {
+std::vector<std::byte> encode_pins(const PinList& pins, LogId log, std::uint64_t generation,
+                                   std::uint32_t revision = 0) {
   std::size_t size = pins_header_bytes + pins_checksum_bytes;
   for (const NamedPin& pin : pins) size += pin_fixed_bytes + pin.name.size();
   std::vector<std::byte> copy(size);
@@ -59,6 +64,7 @@ std::vector<std::byte> encode_pins(const PinList& pins, LogId log, std::uint64_t
   store_le(at + 24, log.high);
   store_le(at + 32, generation);
   store_le(at + 40, static_cast<std::uint32_t>(pins.size()));
+  store_le(at + 44, revision);
   at += pins_header_bytes;
   for (const NamedPin& pin : pins) {
     store_le(at, pin.offset.value);
@@ -106,7 +112,8 @@ Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log,
   auto pins =
       decode_pin_entries(checked.subspan(pins_header_bytes), load_le<std::uint32_t>(at + 40));
   if (!pins) return none;
-  return std::optional<PinCopy>({load_le<std::uint64_t>(at + 32), *std::move(pins)});
+  return std::optional<PinCopy>(
+      {load_le<std::uint64_t>(at + 32), *std::move(pins), load_le<std::uint32_t>(at + 44)});
 }
 
 Result<PinCopies> decode_pin_file(Bytes file, LogId log) {
@@ -176,6 +183,10 @@ Result<void> create_reader_file(StorageBackend& storage, std::string_view pin_na
     (void)storage.remove(spare);  // a reader that runs as another user can only free its space
   }
   return create_pin_file(storage, reader_pin_file(pin_name), content);
+}
+
+std::vector<std::byte> encode_reader_pin(const ReaderPin& stored, LogId log) {
+  return encode_pins({stored.pin}, log, stored.epoch, stored.is_commit ? commit_revision : 0);
 }
 
 Result<void> write_reader_slots(StorageFile& file, Bytes copy) {
@@ -326,27 +337,55 @@ Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& sto
   return files;
 }
 
-Result<std::vector<ReaderPin>> read_reader_pin(StorageBackend& storage, const std::string& file,
-                                               LogId log) {
-  std::vector<ReaderPin> copies;
-  VARVE_TRY_ASSIGN(const auto opened, open_pin_file(storage, OpenMode::read, file));
-  if (!opened) return copies;
-  std::vector<std::byte> slot(reader_slot_bytes);
-  for (int attempt = 0; attempt < attempts_beside_writer; ++attempt) {
-    for (const std::size_t position : {std::size_t{0}, reader_slot_bytes}) {
-      VARVE_TRY_ASSIGN(const std::size_t read, opened->read_at({position}, slot));
-      VARVE_TRY_ASSIGN(auto copy, decode_pin_copy(Bytes(slot).first(read), log, file));
-      if (copy && copy->pins.size() == 1 && reader_pin_file(copy->pins.front().name) == file)
-        copies.push_back({std::move(copy->pins.front()), copy->generation});
-    }
-    if (!copies.empty()) return copies;
+Result<std::optional<ReaderFile>> ReaderFile::open(StorageBackend& storage, std::string_view name,
+                                                   LogId log, OpenMode mode) {
+  VARVE_TRY_ASSIGN(auto file, open_pin_file(storage, mode, name));
+  if (!file) return std::optional<ReaderFile>();
+  return std::optional(ReaderFile(std::move(file), name, log));
+}
+
+Result<ReaderSlots> ReaderFile::decode(Bytes content) const {
+  ReaderSlots slots;
+  for (std::optional<ReaderPin>& slot : slots) {
+    const Bytes part = content.first(std::min(content.size(), reader_slot_bytes));
+    content = content.subspan(part.size());
+    VARVE_TRY_ASSIGN(auto copy, decode_pin_copy(part, log_, name_));
+    if (copy && copy->pins.size() == 1 && reader_pin_file(copy->pins.front().name) == name_)
+      slot = ReaderPin{std::move(copy->pins.front()), copy->generation, copy->revision != 0};
   }
-  return damaged_pins("both copies of a reader's pin are damaged", file);
+  return slots;
+}
+
+Result<ReaderSlots> ReaderFile::read() const {
+  std::vector<std::byte> content(2 * reader_slot_bytes);
+  // One read can overlap the writes of both copies, so damage counts only if it persists.
+  for (int attempt = 1; attempt <= attempts_beside_writer; ++attempt) {
+    VARVE_TRY_ASSIGN(const std::size_t size, file_->read_at({0}, content));
+    if (attempt == attempts_beside_writer)
+      for (const std::size_t position : {std::size_t{0}, reader_slot_bytes})
+        if (content[position] == retired_mark[0]) content[position] = std::byte{'V'};
+    VARVE_TRY_ASSIGN(ReaderSlots slots, decode(Bytes(content).first(size)));
+    if (slots[0] || slots[1]) return slots;
+  }
+  return damaged_pins("both copies of a reader's pin are damaged", name_);
+}
+
+Result<void> ReaderFile::write(std::size_t slot, const ReaderPin& stored) const {
+  return file_->write_at({slot * reader_slot_bytes}, encode_reader_pin(stored, log_));
+}
+
+Result<void> ReaderFile::retire(std::size_t slot) const {
+  return file_->write_at({slot * reader_slot_bytes}, retired_mark);
+}
+
+Result<ReaderSlots> read_reader_pin(StorageBackend& storage, const std::string& file, LogId log) {
+  VARVE_TRY_ASSIGN(const auto opened, ReaderFile::open(storage, file, log, OpenMode::read));
+  return opened ? opened->read() : ReaderSlots();
 }
 
 Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, LogId log) {
   const std::string name = reader_pin_file(stored.pin.name);
-  const std::vector<std::byte> copy = encode_pins({stored.pin}, log, stored.epoch);
+  const std::vector<std::byte> copy = encode_reader_pin(stored, log);
   VARVE_TRY_ASSIGN(const auto file, open_pin_file(storage, OpenMode::write, name));
   if (file) {
     VARVE_TRY(write_reader_slots(*file, copy));

@@ -4,11 +4,14 @@
 // removing a pin therefore needs no free disk space, and a torn write leaves one valid copy.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "varve/detail/store/format.hpp"
@@ -63,7 +66,36 @@ bool lower_pins(PinList& pins, Offset end) noexcept;
 struct ReaderPin {
   NamedPin pin{};
   std::uint64_t epoch = 0;
+  bool is_commit = false;  // a forward commit wrote it, so the other copy is not a later one
   friend bool operator==(const ReaderPin&, const ReaderPin&) = default;
+};
+
+using ReaderSlots = std::array<std::optional<ReaderPin>, 2>;
+
+// An open file of a reader.
+class ReaderFile {
+ public:
+  // Returns nullopt if there is no such file. `name` is borrowed.
+  static Result<std::optional<ReaderFile>> open(StorageBackend& storage, std::string_view name,
+                                                LogId log, OpenMode mode);
+
+  // Returns the valid copies, of which there is at least one. A retired copy counts only if there
+  // is no other. Errors: as PinFile::recover().
+  Result<ReaderSlots> read() const;
+
+  Result<void> write(std::size_t slot, const ReaderPin& stored) const;
+  Result<void> retire(std::size_t slot) const;
+  Result<void> sync() const { return file_->sync(); }
+
+ private:
+  ReaderFile(std::unique_ptr<StorageFile> file, std::string_view name, LogId log)
+      : file_(std::move(file)), name_(name), log_(log) {}
+
+  Result<ReaderSlots> decode(Bytes content) const;
+
+  std::unique_ptr<StorageFile> file_;
+  std::string_view name_;
+  LogId log_;
 };
 
 std::string reader_pin_file(std::string_view pin_name);
@@ -74,9 +106,8 @@ Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& sto
 bool reserve_reader_pin(StorageBackend& storage, std::string_view pin_name);
 void unreserve_reader_pin(StorageBackend& storage, std::string_view pin_name);
 
-// Returns the valid copies, the latest first, or none if there is no such file.
-Result<std::vector<ReaderPin>> read_reader_pin(StorageBackend& storage, const std::string& file,
-                                               LogId log);
+// As ReaderFile::read(). Both slots are empty if there is no such file.
+Result<ReaderSlots> read_reader_pin(StorageBackend& storage, const std::string& file, LogId log);
 
 // Durably creates or overwrites the pin's file. After an error it holds the old or the new pin.
 Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, LogId log);

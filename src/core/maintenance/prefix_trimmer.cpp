@@ -132,10 +132,12 @@ Result<void> PrefixTrimmer::replace_checkpoint(const std::optional<CheckpointMet
   return {};
 }
 
-// How far the start may move towards the checkpoint's trim offset now.
-std::uint64_t PrefixTrimmer::checkpoint_limit(const CheckpointMeta& checkpoint) const {
+// How far the start may move towards the checkpoint's trim offset now. A result below `enough`
+// may be too high.
+std::uint64_t PrefixTrimmer::checkpoint_limit(const CheckpointMeta& checkpoint,
+                                              std::uint64_t enough) const {
   const auto holds =
-      with_pin_holds(with_replication_holds({}, core_), core_, pins_, core_.clock.read());
+      with_pin_holds(with_replication_holds({}, core_), core_, pins_, core_.clock.read(), enough);
   if (!holds) return 0;  // an unreadable pin may protect any record
   const DeletionLimit allowed = limit(Deletion::checkpoint, *holds);
   core_.room.set_holder(Deletion::checkpoint, holder_below(allowed, checkpoint.trim_offset));
@@ -159,12 +161,14 @@ bool PrefixTrimmer::has_deferred() const {
 std::optional<std::uint64_t> PrefixTrimmer::deferred_start() const {
   const auto checkpoint = core_.checkpoint.get();
   const std::uint64_t requested = requested_start();
-  const std::uint64_t allowed =
-      std::max(checkpoint ? checkpoint_limit(*checkpoint) : 0,
-               std::min(requested, limit(Deletion::truncation, structural_holds(core_)).offset));
-  if (allowed <= core_.marks.start.load()) return std::nullopt;
   const auto list = core_.current.list();
-  const bool frees = !list->sealed.empty() && list->sealed.front().end_offset <= allowed;
+  const std::uint64_t first_end =
+      list->sealed.empty() ? offset_max.value : list->sealed.front().end_offset;
+  const std::uint64_t allowed = std::max(
+      checkpoint ? checkpoint_limit(*checkpoint, std::min(first_end, checkpoint->trim_offset)) : 0,
+      std::min(requested, limit(Deletion::truncation, structural_holds(core_)).offset));
+  if (allowed <= core_.marks.start.load()) return std::nullopt;
+  const bool frees = first_end <= allowed;
   const bool is_goal = allowed == requested || (checkpoint && allowed == checkpoint->trim_offset);
   return frees || is_goal ? std::optional(allowed) : std::nullopt;
 }
@@ -208,7 +212,7 @@ bool PrefixTrimmer::has_spent() const {
 }
 
 bool PrefixTrimmer::is_consumed(std::uint64_t offset) const {
-  const auto holds = with_pin_holds({}, core_, pins_, core_.clock.read());
+  const auto holds = with_pin_holds({}, core_, pins_, core_.clock.read(), offset);
   return holds && consumed_offset(*holds) >= offset &&
          limit(Deletion::consumption, *holds).offset >= offset;
 }
@@ -232,8 +236,8 @@ Result<PrefixTrimmer::Due> PrefixTrimmer::find_due(const Retention& retention, L
     return due;
   }
 
-  VARVE_TRY_ASSIGN(const HoldList holds,
-                   with_reader_holds(structural_holds(core_), core_, pins_, time));
+  VARVE_TRY_ASSIGN(const HoldList holds, with_reader_holds(structural_holds(core_), core_, pins_,
+                                                           time, due.sealed.front().end_offset));
   const std::uint64_t all = due.sealed.back().end_offset;
   due.consumed = whole_segments_below(due.sealed, consumed_offset(holds));
   core_.room.set_holder(Deletion::consumption,
@@ -268,8 +272,8 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
     const StructureLocks::Deleting deleting(versions_.locks);
     VARVE_TRY_ASSIGN(const TrimPass pass, pins_.begin_trim());
     const auto checkpoint = core_.checkpoint.get();
-    VARVE_TRY_ASSIGN(HoldList holds,
-                     with_pin_holds(checkpoint_holds(checkpoint), core_, pins_, time));
+    VARVE_TRY_ASSIGN(HoldList holds, with_pin_holds(checkpoint_holds(checkpoint), core_, pins_,
+                                                    time, due.sealed.front().end_offset));
     const std::uint64_t pinned = limit(cause, holds).offset;
     if (core_.replicated) expired_below_ = std::min(wanted, pinned);
     holds = with_replication_holds(std::move(holds), core_);

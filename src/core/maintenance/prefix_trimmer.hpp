@@ -79,7 +79,7 @@ class PrefixTrimmer {
 
   Result<Due> find_due(const Retention& retention, LogTime time, Deadline& next);
   void warn_of_hold(const Retention& retention, const Held& held);
-  std::uint64_t checkpoint_limit(const CheckpointMeta& checkpoint) const;
+  std::uint64_t checkpoint_limit(const CheckpointMeta& checkpoint, std::uint64_t enough = 0) const;
   std::uint64_t requested_start() const;
   std::optional<std::uint64_t> deferred_start() const;
   Result<void> trim_deferred();

@@ -20,28 +20,25 @@ Offset surviving_offset(Offset offset, std::uint64_t epoch, const ManifestFacts&
   return offset;
 }
 
-// The copies differ during a move, and after an interrupted one. The lower one counts, because a
-// power loss can undo the first. The exception is a second copy that the log's start has passed:
-// retention saw its new value, and then the power failed.
-bool is_first_current(const std::vector<ReaderPin>& copies, const ManifestFacts& log) {
-  const Offset first = surviving_offset(copies.front().pin.offset, copies.front().epoch, log);
-  const Offset second = surviving_offset(copies.back().pin.offset, copies.back().epoch, log);
-  return first <= second || second.value < log.start_offset;
+// Returns the slot of the copy that counts. If they differ, the lower one is durable, unless the
+// log's start has passed it: retention saw it replaced or retired, and then the power failed. The
+// higher one is the latest only after a commit; any other move counts once it has both slots.
+std::size_t current_slot(const ReaderSlots& slots, const ManifestFacts& log, PinState state) {
+  if (!slots[0] || !slots[1]) return slots[0] ? 0 : 1;
+  const Offset first = surviving_offset(slots[0]->pin.offset, slots[0]->epoch, log);
+  const Offset second = surviving_offset(slots[1]->pin.offset, slots[1]->epoch, log);
+  if (!slots[0]->is_commit && !slots[1]->is_commit)
+    return first <= second || second.value < log.start_offset ? 0 : 1;
+  if (first == second) return slots[0]->pin.updated >= slots[1]->pin.updated ? 0 : 1;
+  const std::size_t lower = first < second ? 0 : 1;
+  const bool is_held = std::min(first, second).value >= log.start_offset;
+  return state == PinState::durable && is_held ? lower : 1 - lower;
 }
 
 Result<Manifest> manifest_for_pins(StorageBackend& storage, LogId log) {
   VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
   if (manifest && manifest->log == log) return *std::move(manifest);
   return Error(Errc::corrupt, "the log was deleted or replaced; open it again");
-}
-
-// Completes an interrupted move, so that the next one cannot tear the only current copy.
-Result<void> settle_reader_pin(StorageBackend& storage, std::string_view name, LogId log) {
-  VARVE_TRY_ASSIGN(const auto copies, read_reader_pin(storage, reader_pin_file(name), log));
-  if (copies.empty() || (copies.size() == 2 && copies.front() == copies.back())) return {};
-  VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(storage, log));
-  if (!is_first_current(copies, manifest)) return {};
-  return store_reader_pin(storage, copies.front(), log);
 }
 
 // Only the writer changes PINS. A reader removes one of those pins by overriding it with this one,
@@ -79,19 +76,20 @@ Result<void> check_readers_may_pin(const StorageBackend& storage) {
 }
 
 Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
-                                 std::string_view name) {
+                                 std::string_view name, PinState state) {
   std::vector<std::string> files{reader_pin_file(name)};
   if (name.empty()) {
     VARVE_TRY_ASSIGN(files, list_reader_pin_files(storage));
   }
   for (const std::string& file : files) {
-    VARVE_TRY_ASSIGN(auto copies, read_reader_pin(storage, file, log.log));
-    if (copies.empty()) continue;
-    auto& [pin, epoch] = is_first_current(copies, log) ? copies.front() : copies.back();
+    VARVE_TRY_ASSIGN(ReaderSlots slots, read_reader_pin(storage, file, log.log));
+    std::optional<ReaderPin>& current = slots.at(current_slot(slots, log, state));
+    if (!current) continue;
+    NamedPin& pin = current->pin;
     auto place = std::ranges::lower_bound(pins, pin.name, {}, &NamedPin::name);
     if (place != pins.end() && place->name == pin.name) place = pins.erase(place);
     if (pin == removal_of(pin.name)) continue;
-    pin.offset = surviving_offset(pin.offset, epoch, log);
+    pin.offset = surviving_offset(pin.offset, current->epoch, log);
     pins.insert(place, std::move(pin));
   }
   return pins;
@@ -121,6 +119,22 @@ Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name) 
   for (NamedPin& pin : pins)
     if (find_named_pin(before, pin.name) == pin) pin.offset = std::min(pin.offset, end);
   return pins;
+}
+
+Result<std::optional<SettledPin>> settle_reader_pin(StorageBackend& storage, std::string_view name,
+                                                    LogId log) {
+  const std::string file_name = reader_pin_file(name);
+  VARVE_TRY_ASSIGN(const auto file, ReaderFile::open(storage, file_name, log, OpenMode::write));
+  if (!file) return std::optional<SettledPin>();
+  VARVE_TRY_ASSIGN(const ReaderSlots slots, file->read());
+  if (slots[0] == slots[1]) return std::optional(SettledPin{*slots[0], 0});
+  VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(storage, log));
+  const std::size_t current = current_slot(slots, manifest, PinState::latest);
+  const SettledPin settled{*slots.at(current), 1 - current};
+  VARVE_TRY(file->sync());
+  VARVE_TRY(file->write(settled.slot, settled.stored));
+  VARVE_TRY(file->sync());
+  return std::optional(settled);
 }
 
 Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name) {
@@ -175,8 +189,9 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
   VARVE_TRY(check_readers_may_pin(storage));
   VARVE_TRY_ASSIGN(const PinList writers, read_pins(storage, core.log));
   if (!find_named_pin(writers, name)) return delete_reader_pin(storage, name);
-  auto settled = settle_reader_pin(storage, name, core.log);
-  if (!settled && settled.error() != Errc::corrupt) return settled;  // damage is overwritten
+  const auto settled = settle_reader_pin(storage, name, core.log);
+  // Damage is overwritten.
+  if (!settled.has_value() && settled.error() != Errc::corrupt) return settled.error();
   return store_reader_pin(storage, {removal_of(name)}, core.log);
 }
 

@@ -2,6 +2,9 @@
 // no process needs a lock. It takes precedence over an entry of the same name in PINS.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "maintenance/pin_file.hpp"
@@ -10,10 +13,13 @@
 
 namespace varve::inline v0::detail {
 
+// Of a named reader: its last commit, or the last one that a power loss cannot undo.
+enum class PinState : std::uint8_t { latest, durable };
+
 // Returns the writer's `pins` together with those of readers. With a `name`, it reads only that
 // reader's file.
 Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
-                                 std::string_view name = {});
+                                 std::string_view name = {}, PinState state = PinState::latest);
 
 // Like read_pins(), and includes those of readers.
 Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name = {});
@@ -21,6 +27,16 @@ Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_vi
 // Like read_all_pins(), for a read-only log. A pin whose records a crash has removed is moved back
 // even if the writer has not recovered the log yet.
 Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name);
+
+struct SettledPin {
+  ReaderPin stored{};
+  std::size_t slot = 0;  // was written last, unless both copies were equal
+};
+
+// Completes an interrupted move or an unsynced commit, so that the next write cannot tear the only
+// current copy. Returns nullopt if the name has no file.
+Result<std::optional<SettledPin>> settle_reader_pin(StorageBackend& storage, std::string_view name,
+                                                    LogId log);
 
 // Durably deletes the reader's file of that pin, if there is one.
 Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name);

@@ -123,6 +123,17 @@ Result<bool> Reader::Impl::is_readable() {
   return visible;
 }
 
+Result<bool> Reader::Impl::await(std::uint64_t offset, std::uint64_t seen, const Deadline& deadline,
+                                 const std::atomic<bool>* given_up) const {
+  for (;;) {
+    Deadline until = name_ ? name_->tend() : std::nullopt;
+    if (deadline) be_called_at(until, *deadline);
+    auto readable = wait_readable(*core_, offset, options_.visible, seen, until, given_up);
+    if (!readable.has_value() || *readable || until == deadline || is_set(given_up))
+      return readable;
+  }
+}
+
 // Discards what is cached about the log after its suffix was truncated. Returns where that was.
 std::uint64_t Reader::Impl::acknowledge_truncations() noexcept {
   cursor_.invalidate();
@@ -279,7 +290,7 @@ bool Reader::go_on() {
   const auto moved = reader.read([&] { return reader.cursor_.advance(); });
   if (moved.has_value()) {
     reader.error_.reset();
-    if (!*moved && reader.name_) reader.release_segment();
+    if (!*moved && reader.name_) reader.note_caught_up();
   } else {
     reader.set_error(moved.error());
     if (reader.name_) reader.note_damage(back.to);
@@ -305,7 +316,7 @@ Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verba
   auto batch = reader.read([&] { return reader.cursor_.advance_batch(verbatim); });
   if (batch.has_value()) {
     reader.error_.reset();
-    if (!*batch && reader.name_) reader.release_segment();
+    if (!*batch && reader.name_) reader.note_caught_up();
   } else {
     reader.set_error(batch.error());
     batch = *reader.error_;
@@ -356,8 +367,7 @@ Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   if (reader.name_) reader.release_segment();
   const Deadline deadline = deadline_after(timeout);
   for (;;) {
-    auto readable = wait_readable(*reader.core_, reader.next(), reader.options_.visible,
-                                  reader.truncations_seen(), deadline);
+    auto readable = reader.await(reader.next(), reader.truncations_seen(), deadline);
     if (!reader.truncated()) return readable;
     VARVE_TRY(reader.check_truncations());
   }

@@ -9,6 +9,11 @@
 
 namespace varve::inline v0 {
 
+void Reader::Impl::note_caught_up() noexcept {
+  release_segment();
+  (void)name_->tend();
+}
+
 // A deleted segment takes disk space for as long as it is mapped. A reader that has caught up waits
 // for the append that needs this space.
 void Reader::Impl::release_segment() noexcept {

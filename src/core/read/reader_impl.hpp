@@ -2,6 +2,7 @@
 // the segment list, what is visible, the handling of truncations, and the reader's name.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -19,8 +20,19 @@ namespace varve::inline v0 {
 namespace detail {
 // What a Reader has only if it has a name.
 struct ReaderName {
+  ReaderName() = default;
+  ReaderName(const ReaderName&) = delete;
+  ReaderName& operator=(const ReaderName&) = delete;
+  ~ReaderName() {
+    if (position && process == process_generation()) position->close();
+  }
+
+  Deadline tend() const noexcept {
+    return process == process_generation() ? position->tend() : std::nullopt;
+  }
+
   std::unique_ptr<StorageLock> lock{};
-  std::unique_ptr<ReaderPosition> position{};
+  std::shared_ptr<ReaderPosition> position{};  // a watch refers to it
   std::uint32_t process = process_generation();
   // The first damage that the Reader has passed and no call has returned, and where it begins.
   std::optional<Error> unreported{};
@@ -43,6 +55,9 @@ struct Reader::Impl {
   auto read(Advance advance) -> decltype(advance());
   void set_error(const Error& error);
   Result<bool> is_readable();
+  // As wait_readable(), and tends the position meanwhile. It uses nothing that reading changes.
+  Result<bool> await(std::uint64_t offset, std::uint64_t seen, const detail::Deadline& deadline,
+                     const std::atomic<bool>* given_up = nullptr) const;
   Result<void> check_truncations();
   std::uint64_t acknowledge_truncations() noexcept;
 
@@ -53,6 +68,7 @@ struct Reader::Impl {
   }
 
   // For a reader with a name.
+  void note_caught_up() noexcept;
   void release_segment() noexcept;
   void note_damage(Offset from);
   void note_reported() noexcept;

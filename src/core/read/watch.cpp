@@ -77,8 +77,13 @@ Result<Watch> Reader::watch(WatchHandler ready) const {
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
   if (reader.at_until())
     return Error(Errc::offset_out_of_range, "the reader has reached ReadOptions::until");
-  return detail::start_watch(reader.core_, {reader.next(), reader.options_.visible,
-                                            reader.truncations_seen(), std::move(ready)});
+  detail::WatchRequest request{reader.next(), reader.options_.visible, reader.truncations_seen(),
+                               std::move(ready)};
+  if (reader.name_) {
+    request.position = reader.name_->position;
+    request.tend_at = reader.name_->tend();
+  }
+  return detail::start_watch(reader.core_, std::move(request));
 }
 
 }  // namespace varve::inline v0

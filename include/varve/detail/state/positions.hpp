@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/holds.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
@@ -15,13 +16,20 @@
 namespace varve::inline v0::detail {
 
 // Where one named Reader commits. The Reader owns it, so it may outlive the Log. One thread at a
-// time.
+// time, except for tend().
 class ReaderPosition {
  public:
   virtual ~ReaderPosition() = default;
 
-  // Durably stores `offset`. The records below it are those that the log had in `epoch`.
+  // Stores `offset`. The records below it are those that the log had in `epoch`.
   virtual Result<void> store(Offset offset, Epoch epoch) = 0;
+
+  // Called while the Reader has caught up: renews a position that can expire, and syncs one that
+  // was committed without a sync. Returns when to call it again.
+  virtual Deadline tend() noexcept { return std::nullopt; }
+
+  // Called before the name's lock is released. Nothing is written afterwards.
+  virtual void close() noexcept {}
 };
 
 struct OpenedPosition {

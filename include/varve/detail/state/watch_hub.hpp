@@ -30,6 +30,9 @@ struct WatchRequest {
   std::optional<std::uint64_t> truncations_seen{};
   WatchHandler ready{};
   bool for_room = false;  // waits for Room instead of a record
+  // Of a named Reader: see ReaderPosition::tend().
+  std::weak_ptr<ReaderPosition> position{};
+  Deadline tend_at{};
 };
 
 // Thread-safe. A writer wakes the hub through a WatchedEvent. A read-only log is polled, because
@@ -66,7 +69,7 @@ class WatchHub {
     const std::uint64_t id = node.key() = ++last_id_;
     const WatchRequest& added = group->requests.insert(std::move(node)).position->second;
     event.arm(listener_);
-    if (core->refresher || state_of(*core, added) != State::waiting) {
+    if (core->refresher || added.tend_at || state_of(*core, added) != State::waiting) {
       group->quiet_since = Clock::now();
       move_to(due_, group);
       lock.unlock();
@@ -117,8 +120,14 @@ class WatchHub {
     serving_ = &*group;
     group->event->arm(listener_);
     call_ready(*group, lock);
+    const Deadline tend_at = tend_positions(*group, lock);
     serving_ = nullptr;
-    if (group->core->refresher && group->list == &idle_) schedule_poll(group);
+    if (group->list == &idle_) {
+      if (group->core->refresher)
+        schedule_poll(group);
+      else if (tend_at)
+        schedule_at(group, *tend_at);
+    }
     remove_if_empty(group, emptied);
     return true;
   }
@@ -196,9 +205,36 @@ class WatchHub {
     const auto now = Clock::now();
     const auto longest = std::max<Clock::duration>(20ms, 500us * std::ssize(polled_));
     const auto pause = std::clamp<Clock::duration>((now - group->quiet_since) / 16, 1ms, longest);
-    group->poll_at = std::chrono::floor<std::chrono::milliseconds>(now + pause);
-    be_called_at(next_poll_, group->poll_at);
+    schedule_at(group, std::chrono::floor<std::chrono::milliseconds>(now + pause));
+  }
+
+  void schedule_at(Groups::iterator group, Clock::time_point time) noexcept {
+    group->poll_at = time;
+    be_called_at(next_poll_, time);
     move_to(polled_, group);
+  }
+
+  // Returns when the next position is due. Releases the lock while it tends one.
+  static Deadline tend_positions(Group& group, std::unique_lock<std::mutex>& lock) noexcept {
+    Deadline earliest;
+    for (auto next = group.requests.begin(); next != group.requests.end();) {
+      const std::uint64_t id = next->first;
+      Deadline tend_at = next->second.tend_at;
+      if (tend_at && *tend_at <= Clock::now()) {
+        auto position = next->second.position.lock();
+        lock.unlock();
+        tend_at = position ? position->tend() : std::nullopt;
+        position.reset();
+        lock.lock();
+        if (next = group.requests.find(id); next != group.requests.end())
+          next->second.tend_at = tend_at;
+        next = group.requests.upper_bound(id);
+      } else {
+        ++next;
+      }
+      if (tend_at) be_called_at(earliest, *tend_at);
+    }
+    return earliest;
   }
 
   // Releases the lock while it reads a file or calls a handler.
