@@ -314,6 +314,13 @@ struct Options {
   // disk has no room for it, appends that need a new segment fail with Errc::no_space. Zero: no
   // space is kept.
   std::uint64_t checkpoint_reserve_bytes = 0;
+
+  // Makes the log a buffer of the newest records. At `log_bytes_max`, which the writer must set, it
+  // deletes its oldest segment instead of refusing an append, whatever readers and pins hold it. A
+  // checkpoint still holds its records, and a full disk still refuses appends. Named readers of this
+  // Log continue at the oldest record that is left, and count the others in Reader::dropped; a
+  // read-only log sets the option for that. A replicated log refuses it with Errc::invalid_argument.
+  bool drop_oldest = false;
 };
 
 struct AppendOptions {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -117,11 +118,16 @@ class VARVE_EXPORT Reader {
   // status() does not matter, and damage counts only below `offset`.
   Result<void> commit(Offset offset);
 
+  // How many records this named reader has skipped since it was opened, because they were deleted
+  // before it read them; see Options::drop_oldest. It counts offsets, so it includes compacted ones.
+  std::uint64_t dropped() const noexcept;
+
   Iterator begin();
   std::default_sentinel_t end() const noexcept { return {}; }
 
  private:
   friend class Log;
+  friend class SharedReader;
   friend class Subscription;
   struct Impl;
   explicit Reader(std::unique_ptr<Impl> impl) noexcept;

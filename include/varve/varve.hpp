@@ -32,6 +32,7 @@
 #include "varve/replicator.hpp"
 #include "varve/result.hpp"
 #include "varve/salvage.hpp"
+#include "varve/shared_reader.hpp"
 #include "varve/snapshot.hpp"
 #include "varve/storage.hpp"
 #include "varve/subscription.hpp"

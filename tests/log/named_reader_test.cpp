@@ -113,7 +113,9 @@ TEST_CASE("named reader: a name has one user at a time", "[log][named_reader]") 
     for (Log* second : {&log, &outside}) {
       CHECK(fails_with(second->open_reader("a"), Errc::locked, {"'a' is in use"}));
       CHECK(fails_with(second->remove_reader("a"), Errc::locked));
+      CHECK(fails_with(second->unpin("a"), Errc::locked, {"'a' is in use"}));
       CHECK(second->open_reader("b"));
+      CHECK(second->unpin("b"));
     }
   }
   constexpr int rivals = 4;

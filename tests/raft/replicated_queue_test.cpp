@@ -1,9 +1,11 @@
 // A queue on three nodes: named readers through the public API.
 #include <array>
+#include <future>
 #include <string>
 
 #include "trio.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/shared_reader.hpp"
 
 namespace varve::test::replicated_queue {
 namespace {
@@ -113,6 +115,34 @@ TEST_CASE("queue: a position holds every replica's records, and fails over", "[r
   CHECK(fails_with(open_log(queue.disks[0], read_only()).open_reader("w"), Errc::read_only));
   for (std::size_t i = 0; i < 3; ++i) queue.open(i);
   CHECK(queue.log(queue.leader()).open_reader("w").value().next_offset() == Offset{13});
+}
+
+TEST_CASE("queue: a pool's position is its first unfinished job", "[raft][readers]") {
+  Queue queue(true);
+  const auto is_at = [&](std::uint64_t offset) {
+    return queue.everywhere([&](Log& log) {
+      return log.readers().value() == std::vector<NamedPin>{{"w", {offset}}};
+    });
+  };
+  {
+    SharedReader jobs(queue.log(queue.leader() + 1).open_reader("w").value());
+    queue.add(30);
+    const Offset slow = jobs.take(30s).value().value().offset;
+    const auto work = [&] {
+      for (int i = 0; i < 5; ++i) jobs.done(jobs.take(30s).value().value().offset).value();
+    };
+    std::array<std::future<void>, 4> workers;
+    for (auto& worker : workers) worker = std::async(std::launch::async, work);
+    for (auto& worker : workers) worker.get();
+    CHECK(is_at(0));
+    CHECK(jobs.take(30s).value().value().offset == Offset{21});
+    REQUIRE(jobs.done(slow));
+    CHECK(is_at(21));
+  }
+  CHECK(comes_true([&] {
+    const auto next = queue.log(queue.leader()).open_reader("w");
+    return next && next->next_offset() == Offset{21};
+  }));
 }
 
 TEST_CASE("queue: a forwarding follower has the name to itself", "[raft][readers]") {

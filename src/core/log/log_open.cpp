@@ -73,6 +73,12 @@ Result<void> check(const Options& options) {
     return bad_option("Options::first_offset must not exceed offset_max (2^63)");
   VARVE_TRY(check_times(options));
   VARVE_TRY(Room::check_options(options));
+  if (options.drop_oldest && options.replicator)
+    return bad_option(
+        "a replicated log cannot have Options::drop_oldest, because its replicas "
+        "would drop different records; use Options::retention without named readers");
+  if (options.drop_oldest && options.log_bytes_max == 0 && options.access == Access::read_write)
+    return bad_option("Options::drop_oldest needs a limit; set Options::log_bytes_max");
   if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
     return bad_option("Options::codecs must not contain a null pointer");
   if (options.cipher && options.cipher->overhead_bytes() > Cipher::overhead_bytes_max)

@@ -101,7 +101,7 @@ bool LocalPosition::can_advance(Offset offset, Epoch epoch, Timestamp now) const
   const milliseconds expire_after = durable_.pin.expire_after;
   return slots_.at(durable_slot_) && epoch.value >= latest_.epoch && offset >= latest_.pin.offset &&
          offset.value <= core_->visible_end(Visible::committed) &&
-         durable_.pin.offset.value >= core_->marks.start.load() &&
+         (durable_.pin.offset.value >= core_->marks.start.load() || core_->options.drop_oldest) &&
          (expire_after.count() == 0 || age_of(durable_, now) < expire_after / 2);
 }
 

@@ -55,6 +55,7 @@ Result<void> Maintenance::run(Deadline& next) {
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
   note(log_.trimmer.continue_deferred(next));
+  note(log_.trimmer.drop_oldest());
   note(log_.drop_commits(next));
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
@@ -183,6 +184,7 @@ void Maintenance::trim_now() {
   (void)log_.sealer.seal_rolled();
   (void)log_.trimmer.apply_retention(ignored);
   (void)log_.trimmer.continue_deferred(ignored);
+  (void)log_.trimmer.drop_oldest();
   log_.files.remove_all();
   if (core_.room.is_log_full() && core_.options.background == Background::manual &&
       !core_.replicated && !log_.cleaner.runs_here())

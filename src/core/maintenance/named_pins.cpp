@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -144,8 +145,20 @@ Result<NamedPin> NamedPins::store_pin(std::string_view name, Offset offset,
   return stored;
 }
 
-Result<void> NamedPins::remove(std::string_view name) {
+Result<void> NamedPins::unpin(std::string_view name) {
   const MutexLock lock(versions_.locks.change);
+  std::unique_ptr<StorageLock> unused;
+  if (has_readers_) {
+    VARVE_TRY_ASSIGN(unused, exclude_reader(core_, name));
+  }
+  return remove(name, lock);
+}
+
+Result<void> NamedPins::remove(std::string_view name) {
+  return remove(name, MutexLock(versions_.locks.change));
+}
+
+Result<void> NamedPins::remove(std::string_view name, const MutexLock& /*change*/) {
   PinList pins = list();
   if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) != 0)
     VARVE_TRY(store(std::move(pins)));

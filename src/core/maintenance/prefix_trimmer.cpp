@@ -302,6 +302,25 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   return {};
 }
 
+Result<void> PrefixTrimmer::drop_oldest() {
+  while (core_.options.drop_oldest && core_.room.is_log_full()) {
+    VARVE_TRY(sealer_.seal_rolled());
+    MutexLock lock(versions_.locks.change);
+    const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
+    if (!core_.room.is_log_full() || sealed.empty()) break;
+    const std::uint64_t end = sealed.front().end_offset;
+    const HoldList holds = structural_holds(core_);
+    const DeletionLimit allowed = limit(Deletion::truncation, holds);
+    core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
+    if (allowed.offset < end) break;
+    VARVE_TRY_ASSIGN(const Changes changes, commit(plan(end, core_.checkpoint.get())));
+    lock.unlock();
+    report(changes, "drop_oldest");
+    if (changes.removed.empty()) break;
+  }
+  return {};
+}
+
 // Also warns at twice the size that retention would leave, and again at each doubling. A bounded log
 // gets that large only as a replica, which stores what the others have proposed.
 void PrefixTrimmer::warn_of_hold(const Retention& retention, const Held& held) {

@@ -49,6 +49,9 @@ class PrefixTrimmer {
   Result<void> continue_deferred(Deadline& next);
   bool has_deferred() const;
 
+  // Applies Options::drop_oldest if the log is full. Leaves the files to the FileRemover.
+  Result<void> drop_oldest();
+
   // Whether a sealed segment lies wholly below the start: the start passed it while it was active.
   bool has_spent() const;
   Result<void> drop_spent() { return trim_to(0); }

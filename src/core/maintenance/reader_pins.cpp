@@ -62,7 +62,8 @@ Result<Offset> check_reader_offset(const LogCore& core, Offset offset, Epoch epo
   const Offset start{manifest.start_offset};
   const Offset kept = surviving_offset(offset, epoch.value, manifest);
   end = std::max(start, end);
-  if (kept >= start && offset <= end) return kept;
+  // The position of a buffer's reader stays where it was, so that it can count what it has lost.
+  if ((kept >= start || core.options.drop_oldest) && offset <= end) return kept;
   return pin_out_of_range(offset, {start, end}, manifest.replicated);
 }
 
@@ -181,7 +182,15 @@ Result<void> unpin_as_reader(const LogCore& core, std::string_view name) {
   VARVE_TRY_ASSIGN(const PinList writers, read_pins(*core.storage, core.log));
   if (find_named_pin(writers, name))
     return Error(Errc::read_only, "the writer has set this pin; remove it in the writer");
+  VARVE_TRY_ASSIGN(const auto unused, exclude_reader(core, name));
   return delete_reader_pin(*core.storage, name);
+}
+
+Result<std::unique_ptr<StorageLock>> exclude_reader(const LogCore& core, std::string_view name) {
+  if (core.replicated) return std::unique_ptr<StorageLock>();
+  auto lock = core.storage->lock_reader(name);
+  if (lock || lock.error() == Errc::locked) return lock;
+  return std::unique_ptr<StorageLock>();
 }
 
 Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {

@@ -5,5 +5,6 @@ target_sources(
   pin.cpp
   reader.cpp
   reader_commit.cpp
+  shared_reader.cpp
   subscription.cpp
   watch.cpp)

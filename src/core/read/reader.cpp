@@ -119,6 +119,7 @@ Result<bool> Reader::Impl::is_readable() {
   // The current segment stays readable after the log has deleted it.
   if (cursor_.positioned() && !cursor_.at_limit()) return true;
   VARVE_TRY_ASSIGN(const bool visible, see());
+  if (skips_dropped()) return true;
   if (is_before_start()) return out_of_range();
   return visible;
 }
@@ -246,13 +247,22 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
   }
 }
 
-// Starts again from the same offset if the suffix was truncated meanwhile.
+// Starts again from the same offset if the suffix was truncated meanwhile, or from the log's start
+// after Options::drop_oldest.
 template <class Advance>
 auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
-  for (const std::uint64_t from = next();; cursor_.frame().next = from) {
+  for (std::uint64_t from = next();;) {
     if (truncated() || truncated_at_) VARVE_TRY(check_truncations());
     auto moved = read_once(advance);
-    if (!truncated()) return moved;
+    if (truncated()) {
+      cursor_.frame().next = from;
+    } else if (!moved.has_value() && moved.error() == Errc::offset_out_of_range &&
+               skips_dropped()) {
+      skip_dropped();
+      from = next();
+    } else {
+      return moved;
+    }
   }
 }
 

@@ -25,6 +25,16 @@ void Reader::Impl::release_segment() noexcept {
   list_.reset();
 }
 
+bool Reader::Impl::skips_dropped() const noexcept {
+  return name_ && core_->options.drop_oldest && is_before_start();
+}
+
+void Reader::Impl::skip_dropped() noexcept {
+  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
+  name_->dropped += start - std::max(next(), std::exchange(name_->dropped_below, start));
+  cursor_.move_to(start);
+}
+
 // The next read clears error_, also if the caller has not looked at it.
 void Reader::Impl::note_damage(Offset from) {
   if (*error_ != Errc::corrupt || name_->unreported) return;
@@ -38,7 +48,7 @@ void Reader::Impl::note_reported() noexcept {
     name_->unreported.reset();
 }
 
-Result<void> Reader::Impl::commit(Offset offset) {
+Result<Reader::Impl::Commit> Reader::Impl::prepare_commit(Offset offset) {
   if (!name_)
     return Error(Errc::invalid_argument,
                  "only a named reader can commit; open it with Log::open_reader");
@@ -57,8 +67,17 @@ Result<void> Reader::Impl::commit(Offset offset) {
   std::uint64_t seen = truncations_seen();
   const std::uint64_t kept = std::min(
       {offset.value, core_->truncations.lowest_since(seen), truncated_at_.value_or(offset.value)});
-  auto stored = name_->position->store({kept}, epoch);
+  return Commit{{kept}, epoch};
+}
+
+Result<void> Reader::Impl::store(const Commit& commit) const {
+  auto stored = name_->position->store(commit.offset, commit.epoch);
   return stored ? stored : detail::in_log(*core_->storage, stored.error());
+}
+
+Result<void> Reader::Impl::commit(Offset offset) {
+  VARVE_TRY_ASSIGN(const Commit prepared, prepare_commit(offset));
+  return store(prepared);
 }
 
 Result<void> Reader::commit() {
@@ -67,5 +86,7 @@ Result<void> Reader::commit() {
 }
 
 Result<void> Reader::commit(Offset offset) { return impl_->commit(offset); }
+
+std::uint64_t Reader::dropped() const noexcept { return impl_->name_ ? impl_->name_->dropped : 0; }
 
 }  // namespace varve::inline v0

@@ -37,6 +37,8 @@ struct ReaderName {
   // The first damage that the Reader has passed and no call has returned, and where it begins.
   std::optional<Error> unreported{};
   std::uint64_t unreported_at = 0;
+  std::uint64_t dropped = 0;        // see Reader::dropped
+  std::uint64_t dropped_below = 0;  // a seek back does not count these again
 };
 }  // namespace detail
 
@@ -72,6 +74,12 @@ struct Reader::Impl {
   void release_segment() noexcept;
   void note_damage(Offset from);
   void note_reported() noexcept;
+  struct Commit {
+    Offset offset{};
+    Epoch epoch{};
+  };
+  Result<Commit> prepare_commit(Offset offset);
+  Result<void> store(const Commit& commit) const;  // uses nothing that reading changes
   Result<void> commit(Offset offset);
 
   std::shared_ptr<detail::LogCore> core_;
@@ -95,6 +103,8 @@ struct Reader::Impl {
   Result<void> enter_segment();
   Result<void> open_segment();
   bool is_before_start() const noexcept;
+  bool skips_dropped() const noexcept;
+  void skip_dropped() noexcept;
   Error out_of_range() const;
   Error lose(const std::string& text, OffsetRange offsets);
   Error lose_missing();
