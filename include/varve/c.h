@@ -22,6 +22,7 @@
 #include "c/options.h"
 #include "c/pins.h"
 #include "c/reader.h"
+#include "c/shared_reader.h"
 #include "c/status.h"
 #include "c/write_ahead.h"
 

@@ -15,9 +15,10 @@ from ._log_store import load_value, restart_at, store_value, sync_async
 from ._native import lib as _lib
 from ._reader import Reader
 from ._records import Checkpoint, Pin, Record, StoredRecord
+from ._shared_reader import SharedReader
 from ._write_ahead import checkpoint_due, replay_now
 
 __all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Journal", "Log", "Pin",
-           "Reader", "Record", "StoredRecord", "restore_sigbus_handler"]
+           "Reader", "Record", "SharedReader", "StoredRecord", "restore_sigbus_handler"]
 __all__ += ["checkpoint_due", "load_value", "replay_now", "restart_at", "store_value", "sync_async"]
 __version__: str = _lib.varve_version().decode()

@@ -82,6 +82,17 @@ def expiry(value: Milliseconds | None) -> int:
     return integer("expire_after_ms", milliseconds(value), high=2**63 - 1)
 
 
+def named_reader(name: str, start: int | None, durable: bool, expire_after_ms: Milliseconds | None,
+                 ack: str) -> tuple[bytes, int, int, int]:
+    """The arguments of varve_log_open_reader between the log and the result."""
+    if ack not in _native.ACKS:
+        raise ValueError(f"ack must be 'disk' or 'os', not {ack!r}")
+    first = (_native.FROM_START if start is None
+             else integer("start", start, high=_native.FROM_START - 1))
+    flags = (_native.READ_DURABLE if durable else 0) | (_native.COMMIT_OS if ack == "os" else 0)
+    return text(name), first, flags, expiry(expire_after_ms)
+
+
 def settings(values: Mapping[str, object]) -> "Array[c_char_p]":
     lines = [path(f"{name}={value}") for name, value in _setting_texts(values)]
     return (c_char_p * (len(lines) + 1))(*lines)

@@ -1,14 +1,16 @@
 """Cursor: a reader of the library, and the block that it has read ahead."""
 
+import itertools
 import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from ctypes import POINTER
+from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
 
-from . import _loop, _native
+from . import _arguments, _loop, _native
 from ._block import Block
 from ._errors import Code, Error
 from ._native import Handle, lib
@@ -97,6 +99,9 @@ class Cursor:
         self._lock = threading.RLock()
         self._calls = 0  # that use the handle
         self._waits: set[_loop.Wait] = set()
+        self._commit_numbers = itertools.count(1)
+        self._newest_commit = (0, 0)  # the number and offset of the last one that has started
+        self._stored_commit = 0  # the number of the last one that was stored
         cursors.add(self)
 
     @_uses_handle
@@ -157,13 +162,36 @@ class Cursor:
         self.block, self._count = Block(offset), 1
         self._wake()
 
-    @_uses_handle
     def commit(self, offset: int) -> None:
+        with self._lock:  # so that no other thread's commit replaces it
+            self._store(self._start_commit(offset))
+
+    async def commit_async(self, offset: int) -> None:
+        number = self._start_commit(_arguments.integer("offset", offset))
+        await _loop.in_thread(partial(self._store, number))
+
+    @_uses_handle
+    def dropped(self) -> int:
+        self._open()
+        return int(lib.varve_reader_dropped(self._handle))
+
+    def _start_commit(self, offset: int) -> int:
+        """Takes no lock, so that an event loop does not wait for a running commit."""
         self._open()
         if offset > self.block.offset:  # the library would accept what was read ahead
             raise Error(Code.INVALID_ARGUMENT,
                         f"cannot commit offset {offset}: the reader is only at {self.block.offset}")
-        lib.varve_reader_commit_at(self._handle, offset)
+        self._newest_commit = (number := next(self._commit_numbers), offset)
+        return number
+
+    @_uses_handle
+    def _store(self, number: int) -> None:
+        """Threads get here in any order, so each stores the newest commit in place of its own."""
+        self._open()
+        if number > self._stored_commit:
+            newest, offset = self._newest_commit
+            lib.varve_reader_commit_at(self._handle, offset)
+            self._stored_commit = newest
 
     @_uses_handle
     def give_back(self) -> None:

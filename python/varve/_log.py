@@ -34,6 +34,7 @@ class Log:
         create: bool | None = None,
         log_bytes_max: int | None = None,
         delete_consumed: bool | None = None,
+        drop_oldest: bool | None = None,
         reader_pins: bool | None = None,
         retention_bytes: int | None = None,
         retention_age_ms: Milliseconds | None = None,
@@ -179,18 +180,19 @@ class Log:
         return Reader(Cursor(self._cursors, handle, flags), follow)
 
     def open_reader(self, name: str, *, start: int | None = None, follow: bool = False,
-                    durable: bool = False, expire_after_ms: Milliseconds | None = None) -> Reader:
+                    durable: bool = False, expire_after_ms: Milliseconds | None = None,
+                    ack: Ack = "disk") -> Reader:
         """Like read, but resumes at the last Reader.commit under that name.
 
         A new name is stored at once, at `start` or at the first record. Its position holds back
         retention and delete_consumed; `expire_after_ms` is as for pin. Raises Code.LOCKED while an
-        open reader of any process has the name.
+        open reader of any process has the name. With ack="os", commits take no sync, and survive
+        only a crash of the process.
         """
-        first = (_native.FROM_START if start is None
-                 else integer("start", start, high=_native.FROM_START - 1))
         handle, flags = Handle(lib.varve_reader_close), _native.READ_DURABLE if durable else 0
-        lib.varve_log_open_reader(self._log, _arguments.text(name), first, flags,
-                                  _arguments.expiry(expire_after_ms), handle.pointer)
+        lib.varve_log_open_reader(
+            self._log, *_arguments.named_reader(name, start, durable, expire_after_ms, ack),
+            handle.pointer)
         return Reader(Cursor(self._cursors, handle, flags), follow)
 
     def remove_reader(self, name: str) -> None:
@@ -274,7 +276,7 @@ class Log:
         return offset.value if status == _native.OK else None
 
     def unpin(self, name: str) -> None:
-        """Durably removes the pin, if there is one."""
+        """Durably removes the pin, if there is one. Raises Code.LOCKED if a reader is using it."""
         lib.varve_pin_remove(self._log, _arguments.text(name))
 
     def pins(self) -> dict[str, Pin]:

@@ -63,6 +63,7 @@ class Completions:
         self._tags = itertools.count()
         self._waits: dict[int, Wait] = {}
         self._turns: "WeakKeyDictionary[Handle, asyncio.Lock]" = WeakKeyDictionary()
+        self._lines: "WeakKeyDictionary[Handle, asyncio.Lock]" = WeakKeyDictionary()
         descriptor = c_int()
         lib.varve_completions_open(self.handle.pointer, descriptor)
         loop.add_reader(descriptor.value, self._deliver)
@@ -91,7 +92,24 @@ class Completions:
             except Error as error:
                 if error.code not in _native.NO_ROOM or deadline.seconds_left() == 0:
                     raise
-            await self._room(log, deadline.seconds_left())
+            await self._room_in_line(log, deadline.seconds_left())
+
+    async def _room_in_line(self, log: Handle, seconds: float | None) -> None:
+        """Only the first in line watches, or each freed segment would make all of them try."""
+        import asyncio
+        line = self._lines.setdefault(log, asyncio.Lock())
+
+        async def wait() -> None:
+            async with line:
+                with suppress(Error):  # the next append reports it
+                    await self._room(log, None)
+
+        waiting = asyncio.create_task(wait())
+        try:
+            if (await asyncio.wait([waiting], timeout=seconds))[0]:
+                waiting.result()
+        finally:
+            waiting.cancel()
 
     async def _submit(self, log: Handle, start: Callable[[], object]) -> None:
         """While the log's queue is full, appends wait in line, so that they keep their order."""
@@ -144,3 +162,9 @@ async def run_other_tasks() -> None:
 async def in_thread(work: Callable[[], object]) -> None:
     import asyncio
     await asyncio.to_thread(work)
+
+
+async def in_thread_shielded(work: Callable[[], object]) -> None:
+    """The work is done also if the caller is cancelled before it has started."""
+    import asyncio
+    await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, work))

@@ -15,7 +15,7 @@ ACKS = {"disk": 0, "os": 1}
 KEEP_NONE = FROM_START = 2**64 - 1
 KEEP_EXPIRY = -1
 HAS_TIMESTAMP = 1
-READ_DURABLE = 1
+READ_DURABLE, COMMIT_OS = 1, 256
 EXPECT_END, EXPECT_EPOCH = 1, 2
 COMPACT_DRY_RUN = 1
 NO_ROOM = (Code.FULL, Code.NO_SPACE)
@@ -46,6 +46,16 @@ class Header(Structure):
 class Record(Structure):
     _fields_ = [("key", Bytes), ("value", Bytes), ("headers", POINTER(Header)),
                 ("header_count", c_size_t), ("timestamp_ms", c_int64), ("flags", c_uint64)]
+
+
+class HeaderView(Structure):
+    _fields_ = [("name", BytesView), ("value", BytesView)]
+
+
+class RecordView(Structure):
+    _fields_ = [("offset", c_uint64), ("key", BytesView), ("value", BytesView),
+                ("headers", POINTER(HeaderView)), ("header_count", c_size_t),
+                ("timestamp_ms", c_int64), ("append_time_ms", c_int64), ("epoch", c_uint32)]
 
 
 class Column(Structure):
@@ -117,6 +127,16 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "reader_seek": [c_int, c_void_p, c_uint64],
     "reader_offset": [c_uint64, c_void_p],
     "reader_commit_at": [c_int, c_void_p, c_uint64],
+    "reader_dropped": [c_uint64, c_void_p],
+    "shared_reader_open": [c_int, c_void_p, c_char_p, c_uint64, c_uint32, c_int64,
+                           POINTER(c_void_p)],
+    "shared_reader_close": [None, c_void_p],
+    "shared_reader_take": [c_int, c_void_p, c_int64, POINTER(POINTER(RecordView))],
+    "shared_reader_done": [c_int, c_void_p, c_uint64],
+    "shared_reader_stop": [None, c_void_p],
+    "shared_reader_dropped": [c_uint64, c_void_p],
+    "job_free": [None, POINTER(RecordView)],
+    "completions_watch_shared_reader": [c_int, c_void_p, c_uint64, c_void_p, POINTER(c_void_p)],
     "log_open_reader": [c_int, c_void_p, c_char_p, c_uint64, c_uint32, c_int64, POINTER(c_void_p)],
     "log_remove_reader": [c_int, c_void_p, c_char_p],
     "log_readers": [c_int, c_void_p, POINTER(c_void_p)],

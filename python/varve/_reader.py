@@ -1,7 +1,6 @@
 """Reader: an iterator over a log."""
 
 from collections.abc import Coroutine
-from functools import partial
 from typing import Any
 
 from . import _arguments, _loop
@@ -26,6 +25,11 @@ class Reader:
     def offset(self) -> int:
         """The offset to resume at. It remains available after close."""
         return self._cursor.block.offset
+
+    @property
+    def dropped(self) -> int:
+        """How many records this named reader has skipped, because drop_oldest had deleted them."""
+        return self._cursor.dropped()
 
     def seek(self, offset: int) -> None:
         """Moves the reader, so that it reads `offset` next."""
@@ -57,7 +61,7 @@ class Reader:
         return record
 
     def commit(self, offset: int | None = None) -> None:
-        """Durably stores the position of a reader from Log.open_reader. Any thread may call it.
+        """Stores the position of a reader from Log.open_reader. Any thread may call it.
 
         The position is after the last record that the reader has returned. If records finish later
         than they are read, pass the offset of the first unfinished one.
@@ -67,9 +71,10 @@ class Reader:
     def commit_async(self, offset: int | None = None) -> Coroutine[Any, Any, None]:
         """Like commit, but syncs on the loop's executor. A cancelled commit may be stored.
 
-        It stores the position at this call, also if it is awaited after further reads.
+        It stores the position at this call, also if it is awaited after further reads. Commits
+        take effect in the order in which they start, and those that wait share one sync.
         """
-        return _loop.in_thread(partial(self.commit, self.offset if offset is None else offset))
+        return self._cursor.commit_async(self.offset if offset is None else offset)
 
     def close(self) -> None:
         """Releases the reader and its name, and ends its iteration. It does not commit."""

@@ -28,7 +28,7 @@ if(NOT BUILD_SHARED_LIBS)
 endif()
 
 set(headers callbacks.h checkpoint.h embedding.h log.h options.h pins.h reader.h status.h)
-list(APPEND headers log_store.h write_ahead.h)
+list(APPEND headers log_store.h shared_reader.h write_ahead.h)
 list(TRANSFORM headers PREPEND "${PROJECT_SOURCE_DIR}/include/varve/c/")
 
 varve_add_component(
@@ -36,7 +36,8 @@ varve_add_component(
   TARGET varve_c
   DESCRIPTION "The C API of varve's log"
   SOURCES append.cpp checkpoint.cpp compaction.cpp completions.cpp embedding.cpp journal.cpp keys.cpp log.cpp
-          modules.cpp options.cpp pins.cpp reader.cpp settings.cpp status.cpp subscription.cpp
+          modules.cpp options.cpp pins.cpp reader.cpp settings.cpp shared_reader.cpp
+          status.cpp subscription.cpp
   HEADERS "${PROJECT_SOURCE_DIR}/include/varve/c.h" ${headers}
   C_ABI 1
   REQUIRES core ${linked_modules}

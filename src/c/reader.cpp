@@ -8,6 +8,7 @@
 #include "c/completions.hpp"
 #include "c/convert.hpp"
 #include "c/handle.hpp"
+#include "c/readers.hpp"
 #include "c/record_block.hpp"
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
@@ -18,10 +19,6 @@ struct varve_reader {  // NOLINT(readability-identifier-naming): c.h names it
   varve_record_view view{};
   std::vector<varve_header> headers{};  // of `view`
   varve::c::RecordBlock block{};
-};
-
-struct varve_watch {  // NOLINT(readability-identifier-naming): c.h names it
-  varve::Watch watch;
 };
 
 namespace varve::inline v0::c {
@@ -72,16 +69,6 @@ int fill_block(Reader& reader, RecordBlock& block) {
 }
 
 template <class Start>
-int store_watch(varve_watch** watch, Start start) {
-  auto handle = std::make_unique<varve_watch>();
-  auto started = start();
-  if (!started) return fail(started.error());
-  handle->watch = std::move(*started);
-  *watch = handle.release();
-  return VARVE_OK;
-}
-
-template <class Start>
 int start_watch(varve_watch_handler ready, void* context, varve_watch** watch, Start start) {
   return shielded([&] {
     const StartGate gate;
@@ -117,12 +104,7 @@ VARVE_C_EXPORT int varve_log_open_reader(varve_log* log, const char* name, uint6
   if (log == nullptr || name == nullptr || reader == nullptr)
     return c::fail_null(__func__, "log, name and reader");
   return c::shielded([&]() -> int {
-    const auto visible = c::visible_of(flags);
-    if (!visible) return c::fail(visible.error());
-    varve::NamedReaderOptions options{.visible = *visible,
-                                      .expire_after = c::expiry_of(expire_after_ms)};
-    if (start != VARVE_FROM_START) options.start = varve::Offset{start};
-    auto opened = log->log.open_reader(name, options);
+    auto opened = c::open_named(log->log, name, start, flags, expire_after_ms);
     if (!opened) return c::fail(opened.error());
     *reader = new varve_reader{std::move(*opened)};
     return VARVE_OK;
@@ -137,6 +119,10 @@ VARVE_C_EXPORT int varve_reader_commit(varve_reader* reader) {
 VARVE_C_EXPORT int varve_reader_commit_at(varve_reader* reader, uint64_t offset) {
   if (reader == nullptr) return c::fail_null(__func__, "reader");
   return c::shielded([&] { return c::status_of(reader->reader.commit({offset})); });
+}
+
+VARVE_C_EXPORT uint64_t varve_reader_dropped(const varve_reader* reader) {
+  return reader == nullptr ? 0 : reader->reader.dropped();
 }
 
 VARVE_C_EXPORT void varve_reader_close(varve_reader* reader) { delete reader; }

@@ -139,6 +139,7 @@ constexpr Setting<Options> log_settings[] = {
     {"compression", [](Value v, Options& o) { return v.to(o.compression); }},
     {"create", [](Value v, Options& o) { return v.to(o.create); }},
     {"delete_consumed", [](Value v, Options& o) { return v.to(o.delete_consumed); }},
+    {"drop_oldest", [](Value v, Options& o) { return v.to(o.drop_oldest); }},
     {"file_mode", [](Value v, Options& o) { return v.to(o.file_mode, 8); }},
     {"first_offset", [](Value v, Options& o) { return v.to(o.first_offset.value); }},
     {"index_interval_bytes", [](Value v, Options& o) { return v.to(o.index_interval_bytes); }},

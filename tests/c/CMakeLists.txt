@@ -31,6 +31,7 @@ include("${PROJECT_SOURCE_DIR}/tests/docs/excerpt.cmake")
 varve_doc_excerpt(varve_c_guide library/c-api.md "Tail a log" consumer.inc)
 varve_doc_excerpt(varve_c_queue library/c-api.md "A durable queue" queue.inc)
 varve_doc_excerpt(varve_c_stores library/write-ahead-log.md "In C" write_ahead.inc)
+varve_doc_excerpt(varve_c_queue library/c-api.md "A pool of workers" pool.inc)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()
@@ -55,7 +56,7 @@ endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
 foreach(part IN ITEMS package package_asyncio package_queue package_scans package_signals
-                      package_stores)
+                      package_pool package_stores)
   varve_c_test(
     "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
     VARVE_C_LIBRARY=$<TARGET_FILE:${library}>

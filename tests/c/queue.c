@@ -48,6 +48,76 @@ static void a_name_has_one_user_and_can_be_removed(void) {
   OK(varve_close(log));
 }
 
+static void a_buffer_drops_its_oldest_records_and_counts_them(void) {
+  const char* const settings[] = {"log_bytes_max=131072", "drop_oldest=true", NULL};
+  varve_log* log;
+  varve_reader* reader;
+  OK(varve_open("log", settings, &log));
+  OK(varve_log_open_reader(log, "uplink", VARVE_FROM_START, VARVE_COMMIT_OS, 0, &reader));
+  static const char value[5000];
+  const varve_record sample = {.value = {value, sizeof value}};
+  for (int i = 0; i < 100; ++i) OK(varve_append(log, &sample, 1, VARVE_ACK_OS, NULL));
+  const uint64_t first = next(reader)->offset;
+  CHECK(first > 70 && varve_reader_dropped(reader) == first && varve_reader_dropped(NULL) == 0);
+  OK(varve_reader_commit(reader));
+  varve_reader_close(reader);
+  OK(varve_close(log));
+}
+
+static uint64_t position(const varve_log* log) {
+  uint64_t offset;
+  OK(varve_pin_get(log, "pool", &offset));
+  return offset;
+}
+
+static void a_shared_reader_stores_the_first_unfinished_job(void) {
+  varve_log* log = open_abc();
+  varve_shared_reader* jobs;
+  const varve_record_view *first, *second;
+  REFUSED(varve_shared_reader_open(log, "pool", 0, 2, 0, &jobs), "flags");
+  OK(varve_shared_reader_open(log, "pool", 1, 0, 0, &jobs));
+  CHECK(varve_pin_remove(log, "pool") == VARVE_ERROR_LOCKED);
+  OK(varve_shared_reader_take(jobs, 0, &first));
+  OK(varve_shared_reader_take(jobs, -1, &second));
+  CHECK(equals(first->value, "b") && !first->key.data && equals(second->value, "c"));
+  OK(varve_shared_reader_done(jobs, second->offset));
+  REFUSED(varve_shared_reader_done(jobs, second->offset), "done already");
+  varve_job_free(second);
+  CHECK(position(log) == 1 && varve_shared_reader_dropped(jobs) == 0);
+  CHECK(varve_shared_reader_take(jobs, 1, &second) == VARVE_END && !second);
+  varve_shared_reader_stop(jobs);
+  CHECK(varve_shared_reader_take(jobs, -1, &second) == VARVE_ERROR_CLOSED);
+  OK(varve_shared_reader_done(jobs, first->offset));
+  CHECK(position(log) == 3);
+  varve_shared_reader_close(jobs);
+  varve_job_free(first);
+  REFUSED(varve_shared_reader_take(NULL, 0, &second), "NULL");
+  OK(varve_close(log));
+}
+
+static void* work_in_pool(void* jobs) {
+#define handle(job) CHECK((job)->value.size == 1)
+#include "pool.inc"
+#undef handle
+  CHECK(status == VARVE_ERROR_CLOSED);
+  return NULL;
+}
+
+static void the_pool_of_the_guide_finishes_every_job(void) {
+  varve_log* log = open_abc();
+  varve_shared_reader* jobs;
+  pthread_t workers[4];
+  OK(varve_shared_reader_open(log, "pool", VARVE_FROM_START, 0, 0, &jobs));
+  for (int i = 0; i < 4; ++i) CHECK(pthread_create(&workers[i], NULL, work_in_pool, jobs) == 0);
+  for (int i = 3; i < 100; ++i) append(log, "x", VARVE_ACK_OS);
+  OK(varve_sync(log));
+  while (position(log) < 100) poll(NULL, 0, 1);
+  varve_shared_reader_stop(jobs);
+  for (int i = 0; i < 4; ++i) CHECK(pthread_join(workers[i], NULL) == 0);
+  varve_shared_reader_close(jobs);
+  OK(varve_close(log));
+}
+
 enum { job_count = 60 };
 
 static void handle(const varve_record_view* job) {
@@ -86,6 +156,9 @@ static void the_worker_of_the_guide_drains_a_bounded_log_from_another_process(vo
 static const struct test_case cases[] = {
     CASE(a_named_reader_resumes_at_its_commit),
     CASE(a_name_has_one_user_and_can_be_removed),
+    CASE(a_buffer_drops_its_oldest_records_and_counts_them),
+    CASE(a_shared_reader_stores_the_first_unfinished_job),
+    CASE(the_pool_of_the_guide_finishes_every_job),
     CASE(the_worker_of_the_guide_drains_a_bounded_log_from_another_process),
 };
 

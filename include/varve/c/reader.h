@@ -51,9 +51,14 @@ int varve_wait_readable(const varve_log* log, uint64_t offset, uint32_t flags, i
 
 #define VARVE_FROM_START UINT64_MAX
 
+/* Commits take no sync, and survive only a crash of the process. After a power loss the reader may
+ * resume up to one segment earlier. */
+enum { VARVE_COMMIT_OS = 256 };
+
 /* Opens a reader whose position the log stores. An existing name resumes at its last commit. A new
  * one is stored at once, at the offset `start` or at VARVE_FROM_START. `name` and `expire_after_ms`
- * are as for varve_pin_set, and `flags` as for varve_reader_open. Sets *reader, to NULL on an error.
+ * are as for varve_pin_set, but a position does not expire while its reader waits for records.
+ * `flags` may have VARVE_READ_DURABLE and VARVE_COMMIT_OS. Sets *reader, to NULL on an error.
  *
  * A position holds back retention and the setting delete_consumed. A read-only log needs write access
  * to the directory, and a writer with that setting or with reader_pins.
@@ -61,7 +66,7 @@ int varve_wait_readable(const varve_log* log, uint64_t offset, uint32_t flags, i
 int varve_log_open_reader(varve_log* log, const char* name, uint64_t start, uint32_t flags,
                           int64_t expire_after_ms, varve_reader** reader);
 
-/* Durably stores varve_reader_offset as the position. The last record or block stays valid. If a
+/* Stores varve_reader_offset as the position. The last record or block stays valid. If a
  * crash or a suffix truncation removes records below it, the position moves back to the first one.
  * Errors: that of the last read, INVALID_ARGUMENT (the reader has no name), OFFSET_OUT_OF_RANGE,
  * CLOSED, FAILED, an errno. */
@@ -70,6 +75,10 @@ int varve_reader_commit(varve_reader* reader);
 /* Stores `offset` instead, that of the first unfinished record, also after a failed read.
  * INVALID_ARGUMENT: it is above varve_reader_offset. */
 int varve_reader_commit_at(varve_reader* reader, uint64_t offset);
+
+/* How many records the named reader has skipped since it was opened, because they were deleted before
+ * it read them. It skips only if its log was opened with the setting drop_oldest. 0 for NULL. */
+uint64_t varve_reader_dropped(const varve_reader* reader);
 
 /* Durably removes the position. Succeeds if there is none. Errors: as varve_log_open_reader. */
 int varve_log_remove_reader(varve_log* log, const char* name);

@@ -1,0 +1,114 @@
+// The shared readers of the C API.
+#include "varve/shared_reader.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "c/completions.hpp"
+#include "c/handle.hpp"
+#include "c/readers.hpp"
+#include "c/status.hpp"
+
+struct varve_shared_reader {  // NOLINT(readability-identifier-naming): c.h names it
+  varve::SharedReader reader;
+};
+
+namespace varve::inline v0::c {
+namespace {
+
+// A view that owns its bytes.
+class Job : public varve_record_view {
+ public:
+  explicit Job(OwnedRecord record) : varve_record_view{}, record_(std::move(record)) {
+    for (const OwnedHeader& header : record_.headers)
+      headers_.push_back({{header.name.data(), header.name.size()}, view_of(header.value)});
+    offset = record_.offset.value;
+    key = view_of(record_.key);
+    value = view_of(record_.value);
+    headers = headers_.data();
+    header_count = headers_.size();
+    timestamp_ms = record_.timestamp.time_since_epoch().count();
+    append_time_ms = record_.append_time.time_since_epoch().count();
+    epoch = record_.epoch.value;
+  }
+  Job(const Job&) = delete;
+  Job& operator=(const Job&) = delete;
+
+ private:
+  static varve_bytes view_of(const std::optional<std::string>& text) {
+    return text ? varve_bytes{text->data(), text->size()} : varve_bytes{};
+  }
+
+  const OwnedRecord record_;
+  std::vector<varve_header> headers_;
+};
+
+}  // namespace
+}  // namespace varve::inline v0::c
+
+namespace c = varve::c;
+
+VARVE_C_EXPORT int varve_shared_reader_open(varve_log* log, const char* name, uint64_t start,
+                                            uint32_t flags, int64_t expire_after_ms,
+                                            varve_shared_reader** reader) {
+  if (reader != nullptr) *reader = nullptr;
+  if (log == nullptr || name == nullptr || reader == nullptr)
+    return c::fail_null(__func__, "log, name and reader");
+  return c::shielded([&]() -> int {
+    auto opened = c::open_named(log->log, name, start, flags, expire_after_ms);
+    if (!opened) return c::fail(opened.error());
+    *reader = new varve_shared_reader{varve::SharedReader(std::move(*opened))};
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT void varve_shared_reader_close(varve_shared_reader* reader) { delete reader; }
+
+VARVE_C_EXPORT int varve_shared_reader_take(varve_shared_reader* reader, int64_t timeout_ms,
+                                            const varve_record_view** job) {
+  using std::chrono::milliseconds;
+  if (job != nullptr) *job = nullptr;
+  if (reader == nullptr || job == nullptr) return c::fail_null(__func__, "reader and job");
+  return c::shielded([&]() -> int {
+    auto taken =
+        reader->reader.take(timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
+    if (!taken.has_value()) return c::fail(taken.error());
+    if (!*taken) return VARVE_END;
+    *job = new c::Job(std::move(**taken));
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT void varve_job_free(const varve_record_view* job) {
+  delete static_cast<const c::Job*>(job);
+}
+
+VARVE_C_EXPORT int varve_shared_reader_done(varve_shared_reader* reader, uint64_t offset) {
+  if (reader == nullptr) return c::fail_null(__func__, "reader");
+  return c::shielded([&] { return c::status_of(reader->reader.done({offset})); });
+}
+
+VARVE_C_EXPORT void varve_shared_reader_stop(varve_shared_reader* reader) {
+  if (reader != nullptr) reader->reader.stop();
+}
+
+VARVE_C_EXPORT uint64_t varve_shared_reader_dropped(const varve_shared_reader* reader) {
+  return reader == nullptr ? 0 : reader->reader.dropped();
+}
+
+VARVE_C_EXPORT int varve_completions_watch_shared_reader(varve_completions* completions,
+                                                         uint64_t tag,
+                                                         const varve_shared_reader* reader,
+                                                         varve_watch** watch) {
+  if (watch != nullptr) *watch = nullptr;
+  if (completions == nullptr || reader == nullptr || watch == nullptr)
+    return c::fail_null(__func__, "completions, reader and watch");
+  return c::shielded([&] {
+    return c::store_watch(watch,
+                          [&] { return reader->reader.watch(completions->watch_handler(tag)); });
+  });
+}
