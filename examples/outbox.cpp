@@ -1,79 +1,88 @@
-// An outbox: orders are appended to a log, and a relay delivers them to another system later.
+// An outbox with its state in the same log. Either command may be killed at any time.
 //
-// The named reader "outbox" stores the relay's position. Orders are deleted only after their
-// delivery, however long the other system is down and however often this program restarts. Delivery is
-// at least once: after a crash, the orders since the last stored position are delivered again, so
-// the receiver should ignore offsets that it has seen.
-//
-//   outbox DIR place 5000    # append 5,000 orders
+//   outbox DIR place 5000    # take 5,000 orders
 //   outbox DIR relay 100     # print up to 100 undelivered orders
-//   varve pin list DIR
-#include <charconv>
+#include <chrono>
 #include <cstdint>
 #include <exception>
 #include <iostream>
 #include <string>
-#include <string_view>
 
 #include <varve/varve.hpp>
 
+using namespace std::chrono_literals;
+
 namespace {
 
-constexpr std::uint64_t batch_size = 100;
-
-void place(varve::Log& log, std::uint64_t orders) {
-  varve::Batch batch;
-  for (std::uint64_t i = 1; i <= orders; ++i) {
-    const std::string order = std::to_string(log.end_offset().value + batch.size());
-    batch.add("order-" + order, R"({"order": )" + order + R"(, "item": "coffee", "quantity": 2})");
-    if (batch.size() < batch_size && i < orders) continue;
-    log.append(batch).value();
-    batch.clear();
+// Calls `use` for each record until it returns false. Reports damage, and continues after it.
+template <class Use>
+void read_on(varve::Reader& reader, Use use) {
+  for (;;) {
+    const auto record = reader.next();
+    if (!record.has_value() && record.error().damaged_offsets())
+      std::cerr << "skipped: " << record.error().message() << '\n';
+    else if (!record.value() || !use(**record))
+      return;
   }
 }
 
-// Stands in for a call to a message broker or a web service.
-bool deliver(const varve::RecordView& order) {
-  std::cout << order.offset << ' ' << varve::text(order.value.value_or(varve::Bytes())) << '\n';
-  return std::cout.flush().good();
-}
+// The state is the number of cups sold. Each record is an order, and holds its number of cups.
+void place(const char* path, std::uint64_t orders) {
+  // No delete_consumed: only a checkpoint may delete records, and it waits for the relay.
+  auto log = varve::Log::open(path, {.segment_bytes = 64 << 10}).value();
+  if (!log.find_pin("outbox").value()) log.open_reader("outbox").value();
 
-void relay(varve::Reader& reader, std::uint64_t orders) {
-  varve::Offset delivered = reader.next_offset();
-  for (std::uint64_t i = 1; i <= orders && reader.advance() && deliver(reader.record()); ++i) {
-    delivered = reader.next_offset();
-    if (i % batch_size == 0) reader.commit().value();  // each commit syncs
+  auto checkpoint = log.last_checkpoint().value();
+  std::uint64_t sold = checkpoint ? std::stoull(checkpoint->read_all().value()) : 0;
+  varve::Reader replay = log.reader(checkpoint ? checkpoint->info().offset : varve::Offset{0});
+  read_on(replay, [&](const varve::RecordView& order) {
+    sold += std::stoull(std::string(varve::text(order.value.value())));
+    return true;
+  });
+  checkpoint.reset();  // these two keep files open, and so their disk space
+  replay = log.reader(log.end_offset());
+
+  const auto save = [&] {
+    const std::string state = std::to_string(sold);
+    const auto saved = log.checkpoint(log.end_offset(), varve::bytes(state));
+    if (!saved && saved.error() != varve::Errc::no_space) saved.value();
+  };
+  for (save(); orders > 0; --orders) {
+    const std::uint64_t cups = 1 + log.end_offset().value % 3;
+    const std::string order = std::to_string(cups);
+    const auto offset = log.append({.value = varve::bytes(order)}, {.room_timeout = 2s}).value();
+    sold += cups;
+    std::cout << offset << ' ' << sold << std::endl;
+    if (offset.value % 500 == 499) save();
   }
-  reader.commit(delivered).value();
-  reader.status().value();
+  log.close().value();
 }
 
-bool parse(std::string_view text, std::uint64_t& number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size();
+void relay(const char* path, std::uint64_t orders) {
+  auto log = varve::Log::open(path, {.access = varve::Access::read_only}).value();
+  // Only durable orders may leave: a power loss could remove the others and reuse their offsets.
+  varve::Reader outbox = log.open_reader("outbox", {.visible = varve::Visible::durable}).value();
+  std::cout.exceptions(std::ios::badbit);  // stands in for a broker or a web service
+  read_on(outbox, [&](const varve::RecordView& order) {
+    std::cout << order.offset << ' ' << varve::text(order.value.value()) << std::endl;
+    if (orders % 100 == 0) outbox.commit().value();
+    return --orders > 0;
+  });
+  outbox.commit().value();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) try {
-  const std::string_view command = argc == 4 ? argv[2] : "";
-  std::uint64_t orders = 0;
-  if ((command != "place" && command != "relay") || !parse(argv[3], orders)) {
+  const std::string command = argc == 4 ? argv[2] : "";
+  if ((command != "place" && command != "relay") || std::stoll(argv[3]) < 1) {
     std::cerr << "usage: outbox DIR place|relay COUNT\n";
     return 2;
   }
-  varve::Log log =
-      varve::Log::open(argv[1], {.segment_bytes = 64u << 10, .delete_consumed = true}).value();
-  // Only durable orders may leave: a power loss could take the others and reuse their offsets.
-  varve::Reader reader = log.open_reader("outbox", {.visible = varve::Visible::durable}).value();
-  if (command == "place")
-    place(log, orders);
-  else
-    relay(reader, orders);
-  std::cerr << log.end_offset() - log.find_pin("outbox").value()->offset << " orders are waiting\n";
-  log.close().value();
+  (command == "place" ? place : relay)(argv[1], std::stoull(argv[3]));
   return 0;
 } catch (const std::exception& error) {
+  std::cout.exceptions({});
   std::cerr << "outbox: " << error.what() << '\n';
   return 1;
 }

@@ -1,4 +1,4 @@
-foreach(name IN ITEMS lsm_store outbox)
+foreach(name IN ITEMS lsm_store)
   add_test(NAME "examples: ${name} loses nothing when it is killed"
            COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_examples.py" ${name}
                    $<TARGET_FILE:example_${name}>)
@@ -30,3 +30,10 @@ add_test(NAME "examples: the queue delivers every job through kills"
          COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_queue.py"
                  $<TARGET_FILE:example_queue>)
 set_tests_properties("examples: the queue delivers every job through kills" PROPERTIES LABELS examples)
+
+foreach(name IN ITEMS outbox worker_pool)
+  add_test(NAME "examples: ${name} survives kills, damage and a full disk"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/fault_readers.py" ${name}
+                   $<TARGET_FILE:example_${name}> $<TARGET_FILE:example_queue>)
+  set_tests_properties("examples: ${name} survives kills, damage and a full disk" PROPERTIES LABELS examples)
+endforeach()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Kills an example with SIGKILL and checks what it recovers. Usage: lsm_store|outbox PROGRAM"""
+"""Kills an example with SIGKILL and checks what it recovers. Usage: lsm_store PROGRAM"""
 
 import json
 import random
@@ -60,24 +60,6 @@ def lsm_store(program, directory):
     assert not (store / "wal" / f"{0:020}.log").exists(), "the WAL was never trimmed"
 
 
-def outbox(program, directory):
-    log = directory / "outbox"
-    orders = 10_000  # many segments
-    lines_of(program, log, "place", str(orders))
-    delivered = 0
-    relay = [program, log, "relay", str(orders)]
-    for count in (0, 250, 1, 1000, None):
-        lines = lines_of(*relay) if count is None else lines_until_killed(relay, count)
-        offsets = [int(line.split()[0]) for line in lines]
-        if not offsets:
-            continue
-        assert delivered - 100 <= offsets[0] <= delivered, "the relay lost its position"
-        assert offsets == list(range(offsets[0], offsets[0] + len(offsets)))
-        delivered = max(delivered, offsets[-1] + 1)
-    assert delivered == orders
-    assert lines_of(*relay) == []
-
-
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
-        {"lsm_store": lsm_store, "outbox": outbox}[sys.argv[1]](sys.argv[2], Path(temporary))
+        {"lsm_store": lsm_store}[sys.argv[1]](sys.argv[2], Path(temporary))
