@@ -52,7 +52,8 @@ class Pool(Case):
             jobs.stop()
 
         async def run():
-            await asyncio.wait_for(asyncio.gather(produce(), *(work_async() for _ in range(8))), 120)
+            tasks = asyncio.gather(produce(), *(work_async() for _ in range(8)))
+            await asyncio.wait_for(tasks, 120)
 
         with ThreadPoolExecutor(3) as pool, jobs:
             threads = [pool.submit(work) for _ in range(3)]

@@ -1,9 +1,7 @@
-foreach(name IN ITEMS lsm_store)
-  add_test(NAME "examples: ${name} loses nothing when it is killed"
-           COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_examples.py" ${name}
-                   $<TARGET_FILE:example_${name}>)
-  set_tests_properties("examples: ${name} loses nothing when it is killed" PROPERTIES LABELS examples)
-endforeach()
+add_test(NAME "examples: lsm_store loses nothing when it is killed"
+         COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_examples.py" lsm_store
+                 $<TARGET_FILE:example_lsm_store>)
+set_tests_properties("examples: lsm_store loses nothing when it is killed" PROPERTIES LABELS examples)
 
 foreach(name IN ITEMS raft_store write_ahead_log)
   foreach(test IN ITEMS kills full)
