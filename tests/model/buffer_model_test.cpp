@@ -80,7 +80,9 @@ class BufferRun {
     const auto offset = append_text(*log_, value, {.ack = random_.one_in(8) ? Ack::disk : Ack::os});
     if (!offset) {
       REQUIRE((fails_with(offset, Errc::full) && !options_.drop_oldest));
-      REQUIRE(stored_ < log_->segments().front().offsets.end.value);
+      // An unsynced commit of a segment's last record does not free it if it was active then.
+      const std::uint64_t first_end = log_->segments().front().offsets.end.value;
+      REQUIRE((stored_ < first_end || (ack_ == Ack::os && stored_ == first_end)));
       ++seen_.refusals;
       return;
     }
