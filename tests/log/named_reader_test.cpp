@@ -101,6 +101,17 @@ TEST_CASE("named reader: refuses bad names, offsets and logs", "[log][named_read
   CHECK(fails_with(log.open_reader("c"), Errc::closed));
 }
 
+TEST_CASE("named reader: a commit restores a position that unpin has removed",
+          "[log][named_reader]") {
+  Log log = open_log(make_memory_storage(), consumed());
+  REQUIRE(append_text(log, "job", {}));
+  Reader reader = log.open_reader("a").value();
+  REQUIRE(log.unpin("a"));
+  REQUIRE(log.pins().value().empty());
+  REQUIRE(reader.commit({1}));
+  CHECK(log.pins().value().at(0).offset == Offset{1});
+}
+
 TEST_CASE("named reader: a name has one user at a time", "[log][named_reader]") {
   const TempDir directory;
   const bool files = GENERATE(false, true);
@@ -113,7 +124,6 @@ TEST_CASE("named reader: a name has one user at a time", "[log][named_reader]") 
     for (Log* second : {&log, &outside}) {
       CHECK(fails_with(second->open_reader("a"), Errc::locked, {"'a' is in use"}));
       CHECK(fails_with(second->remove_reader("a"), Errc::locked));
-      CHECK(fails_with(second->unpin("a"), Errc::locked, {"'a' is in use"}));
       CHECK(second->open_reader("b"));
       CHECK(second->unpin("b"));
     }

@@ -185,7 +185,9 @@ TEST_CASE("named reader: a refused append reads one reader's file", "[log][named
 TEST_CASE("named reader: a position does not expire while its reader waits",
           "[log][named_reader]") {
   Rig rig;
-  Log outside = open_log(rig.storage, read_only(rig.options()));
+  Options options = read_only(rig.options());
+  options.background = GENERATE(Background::manual, Background::thread);
+  Log outside = open_log(rig.storage, options);
   Log& log = GENERATE(false, true) ? outside : rig.writer;
   const Offset end = log.end_offset();
   Reader reader = log.open_reader("a/b", {.start = end, .expire_after = 40ms}).value();
@@ -208,6 +210,7 @@ TEST_CASE("named reader: a position does not expire while its reader waits",
   SECTION("between reads that find nothing") {
     rig.clock->set(1'000'100);
     CHECK(!reader.advance());
+    CHECK(comes_true([&] { return log.readers().value().at(0).updated == rig.clock->now(); }));
   }
   const NamedPin position = log.readers().value().at(0);
   CHECK(position.offset == end);

@@ -31,7 +31,7 @@ Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions
 
 Result<void> Log::unpin(std::string_view name) {
   VARVE_TRY(impl_->check_open());
-  if (impl_->editor) return impl_->report_failure(impl_->editor->pins.unpin(name));
+  if (impl_->editor) return impl_->report_failure(impl_->editor->pins.remove(name));
   const std::lock_guard one_at_a_time(impl_->control);
   return detail::unpin_as_reader(*impl_->core, name);
 }

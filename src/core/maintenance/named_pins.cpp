@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <string>
 #include <utility>
 
@@ -145,20 +144,8 @@ Result<NamedPin> NamedPins::store_pin(std::string_view name, Offset offset,
   return stored;
 }
 
-Result<void> NamedPins::unpin(std::string_view name) {
-  const MutexLock lock(versions_.locks.change);
-  std::unique_ptr<StorageLock> unused;
-  if (has_readers_) {
-    VARVE_TRY_ASSIGN(unused, exclude_reader(core_, name));
-  }
-  return remove(name, lock);
-}
-
 Result<void> NamedPins::remove(std::string_view name) {
-  return remove(name, MutexLock(versions_.locks.change));
-}
-
-Result<void> NamedPins::remove(std::string_view name, const MutexLock& /*change*/) {
+  const MutexLock lock(versions_.locks.change);
   PinList pins = list();
   if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) != 0)
     VARVE_TRY(store(std::move(pins)));

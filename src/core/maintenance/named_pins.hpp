@@ -43,9 +43,6 @@ class NamedPins {
 
   // See Log::pin and Log::unpin.
   Result<NamedPin> set(std::string_view name, Offset offset, const PinOptions& options);
-  Result<void> unpin(std::string_view name);
-
-  // Also removes a position that is in use, for a caller that holds the reader's lock.
   Result<void> remove(std::string_view name);
 
   // Moves the pins above `end` to `end`.
@@ -74,7 +71,6 @@ class NamedPins {
   Result<void> check_offset(std::string_view name, Offset offset) const;
   Result<NamedPin> set_in_file(std::string_view name, Offset offset, const PinOptions& options);
   Result<NamedPin> store_pin(std::string_view name, Offset offset, const PinOptions& options);
-  Result<void> remove(std::string_view name, const MutexLock& change);
   Result<void> admit_readers();
   Result<void> store(PinList pins);
   Result<void> remove_from_reader(std::string_view name);

@@ -182,15 +182,7 @@ Result<void> unpin_as_reader(const LogCore& core, std::string_view name) {
   VARVE_TRY_ASSIGN(const PinList writers, read_pins(*core.storage, core.log));
   if (find_named_pin(writers, name))
     return Error(Errc::read_only, "the writer has set this pin; remove it in the writer");
-  VARVE_TRY_ASSIGN(const auto unused, exclude_reader(core, name));
   return delete_reader_pin(*core.storage, name);
-}
-
-Result<std::unique_ptr<StorageLock>> exclude_reader(const LogCore& core, std::string_view name) {
-  if (core.replicated) return std::unique_ptr<StorageLock>();
-  auto lock = core.storage->lock_reader(name);
-  if (lock || lock.error() == Errc::locked) return lock;
-  return std::unique_ptr<StorageLock>();
 }
 
 Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {

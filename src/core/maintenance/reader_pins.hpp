@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -49,10 +48,6 @@ Result<void> unpin_as_reader(const LogCore& core, std::string_view name);
 
 // Like unpin_as_reader(), but also removes a pin that the writer has set.
 Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name);
-
-// Takes the lock of the named reader whose position this pin may be, or returns Errc::locked. Returns
-// null if the log's pins are not positions, or if its storage cannot lock.
-Result<std::unique_ptr<StorageLock>> exclude_reader(const LogCore& core, std::string_view name);
 
 // Returns Errc::read_only unless the log has Options::reader_pins.
 Result<void> check_readers_may_pin(const StorageBackend& storage);

@@ -25,7 +25,8 @@ class ReaderPosition {
   virtual Result<void> store(Offset offset, Epoch epoch) = 0;
 
   // Called while the Reader has caught up: renews a position that can expire, and syncs one that
-  // was committed without a sync. Returns when to call it again.
+  // was committed without a sync. Returns when to call it again. It does not wait for the disk,
+  // except with Background::manual.
   virtual Deadline tend() noexcept { return std::nullopt; }
 
   // Called before the name's lock is released. Nothing is written afterwards.
