@@ -331,9 +331,9 @@ Result<void> PosixFile::write_zeros(Position begin, Position end) {
 // One call for as much as the greatest page has: the kernel makes pages no larger than what it is
 // given at once.
 Result<void> PosixFile::fill(Position begin, Position end, std::string_view action) {
-  static constexpr std::array<std::byte, 16384> zeros{};
+  static std::array<std::byte, 16384> zeros{};  // a constant would take space in the binary
   std::array<iovec, 128> pieces{};
-  pieces.fill({const_cast<std::byte*>(zeros.data()), zeros.size()});
+  pieces.fill({zeros.data(), zeros.size()});
   while (begin < end) {
     const std::uint64_t whole =
         std::min<std::uint64_t>((end - begin) / zeros.size(), pieces.size());

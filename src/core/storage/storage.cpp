@@ -8,7 +8,7 @@
 namespace varve::inline v0 {
 
 Result<void> StorageFile::write_zeros(Position begin, Position end) {
-  static constexpr std::array<std::byte, 64u << 10> zeros{};
+  static std::array<std::byte, 64u << 10> zeros{};  // a constant would take space in the binary
   while (begin < end) {
     const auto size = std::min<std::uint64_t>(end - begin, zeros.size());
     if (auto written = write_at(begin, Bytes(zeros).first(static_cast<std::size_t>(size)));
