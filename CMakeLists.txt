@@ -111,6 +111,7 @@ varve_add_component(
 # dladdr and dlopen are in libdl before glibc 2.34.
 target_link_libraries(varve PUBLIC Threads::Threads PRIVATE ${CMAKE_DL_LIBS})
 target_include_directories(varve PRIVATE "${PROJECT_SOURCE_DIR}/src/core")
+varve_drop_unused_code(varve)
 foreach(folder IN ITEMS platform runtime storage append read maintenance admin log)
   add_subdirectory(src/core/${folder})
 endforeach()

@@ -12,6 +12,10 @@
 # makes <target>, known as varve::<name> here and to find_package(varve COMPONENTS <name>). Static or
 # shared is BUILD_SHARED_LIBS' choice.
 #
+#   varve_drop_unused_code(<target>)
+#
+# makes a program that links the static <target> leave out the functions and data that it does not use.
+#
 #   varve_find_own_libraries(<target> <BINDIR or LIBDIR>)
 #
 # lets what is installed there find the shared libraries of varve's, wherever all of it is moved.
@@ -27,6 +31,12 @@ if(PROJECT_VERSION_MAJOR EQUAL 0)
   set(varve_soversion "0.${PROJECT_VERSION_MINOR}")
 else()
   set(varve_soversion "${PROJECT_VERSION_MAJOR}")
+endif()
+
+if(APPLE)
+  set(varve_drop_sections_flag -dead_strip)
+else()
+  set(varve_drop_sections_flag --gc-sections)
 endif()
 
 function(varve_add_component name)
@@ -147,12 +157,12 @@ macro(varve_install_component)
   endif()
   set(pc_description "${arg_DESCRIPTION}")
   list(TRANSFORM arg_REQUIRES PREPEND "varve-" OUTPUT_VARIABLE pc_requires)
-  list(TRANSFORM pc_requires REPLACE "^varve-core$" "varve")
   list(JOIN arg_PKG_CONFIG_LIBS " " pc_libs)
   set(pc_libs "-l${target} ${pc_libs}")
   set(pc_cflags "")
   if(type STREQUAL "SHARED_LIBRARY")
     set(pc_cflags "-DVARVE_SHARED")
+    list(TRANSFORM pc_requires REPLACE "^varve-core$" "varve")
   else()
     # Not Requires.private: nobody who takes what was built should have to know how.
     list(APPEND pc_requires ${arg_PKG_CONFIG_STATIC_REQUIRES})
@@ -169,11 +179,35 @@ macro(varve_install_component)
   foreach(dir IN ITEMS LIBDIR INCLUDEDIR)
     cmake_path(APPEND pc_${dir} "\${prefix}" "${CMAKE_INSTALL_${dir}}")
   endforeach()
+  if(name STREQUAL "core" AND type STREQUAL "STATIC_LIBRARY")
+    # The modules require this one, without the flag: Go's cgo would refuse it in varve-c.
+    varve_install_pc_file(varve-core)
+    string(APPEND pc_libs " -Wl,${varve_drop_sections_flag}")
+  endif()
+  varve_install_pc_file(${pc_name})
+endmacro()
+
+# Uses the variables of varve_install_component, the only caller.
+function(varve_install_pc_file pc_name)
   configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in" "${PROJECT_BINARY_DIR}/${pc_name}.pc"
                  @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/${pc_name}.pc"
           DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT ${development})
-endmacro()
+endfunction()
+
+function(varve_drop_unused_code target)
+  get_target_property(type ${target} TYPE)
+  if(NOT type STREQUAL "STATIC_LIBRARY")
+    return()
+  endif()
+  target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)
+  # The property is that of the application's target.
+  set(option "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_KEEP_SECTIONS>>>:LINKER:${varve_drop_sections_flag}>")
+  if(varve_IS_TOP_LEVEL) # not for varve's own programs, which use most of the core
+    set(option "$<INSTALL_INTERFACE:${option}>")
+  endif()
+  target_link_options(${target} INTERFACE "${option}")
+endfunction()
 
 function(varve_find_own_libraries target dir)
   if(BUILD_SHARED_LIBS AND NOT DEFINED CMAKE_INSTALL_RPATH)
