@@ -16,7 +16,7 @@ test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard python3-jwt python3-cryptography
   python3-grpcio python3-protobuf groff-base zsh universal-ctags
-  libabsl-dev libgoogle-glog-dev strace systemd)
+  libabsl-dev libgoogle-glog-dev strace systemd make meson)
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server libuv1-dev)

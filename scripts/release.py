@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Writes to build/dist what users download: the source archive, the Debian packages, the portable
-command, the wheel, the Helm chart, the recipes for Conan and vcpkg, and their checksums."""
+"""Writes to build/dist what users download: the source archive, the single header, the Debian
+packages, the portable command, the wheel, the Helm chart, the recipes for Conan and vcpkg, and
+their checksums."""
 
 import argparse
 import hashlib
@@ -12,6 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from amalgamate import amalgamate
 from bundle import ROOT, Refusal, make_portable, make_wheel, only_entry, output_of, write_archive
 
 RESULTS = ROOT / "build/dist"
@@ -50,6 +52,7 @@ def check_checkout(version: str) -> None:
 def write_sources(options: argparse.Namespace, version: str, work: Path, results: Path) -> None:
     source = results / f"varve-{version}.tar.gz"
     git("archive", f"--prefix=varve-{version}/", "--output", source, "HEAD")
+    (results / "varve.hpp").write_text(amalgamate(), encoding="utf-8")
     git("-C", "packaging/helm", "archive", "--output", results / f"varve-chart-{version}.tgz",
         "HEAD", "varve")
     recipes = work / f"varve-recipes-{version}"

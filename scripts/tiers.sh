@@ -4,7 +4,7 @@
 
 ci_stages=(test raft shipped asan-core format lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
-soak_stages=(long asan tsan gcc noexcept shared analyze sim cluster-sim crash machines fuzz mutants unattended)
+soak_stages=(long asan tsan gcc noexcept shared single analyze sim cluster-sim crash machines fuzz mutants unattended)
 
 passed=0
 failed=0
@@ -54,9 +54,14 @@ ci_stage() {
 }
 
 soak_stage() {
+  local compiler
   case $1 in
     long) step ./dev check-long ;;
     asan | tsan | gcc | noexcept | shared) step ./dev check "$1" ;;
+    single)
+      step ./dev build dev
+      for compiler in g++ clang++; do step python3 -B tests/single/core_tests.py build/dev "$compiler"; done
+      ;;
     analyze) step ./dev lint --analyze ;;
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
     cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;

@@ -56,6 +56,11 @@ class Files(unittest.TestCase):
             self.assertIn(digest(source.read_bytes()).hexdigest(), recipes[name].decode())
             self.assertIn(f"/{source.name}\"", recipes[name].decode())
 
+    def test_the_single_header_has_its_licences(self):
+        text = only("varve.hpp").read_text()
+        self.assertIn("Permission is hereby granted", text)
+        self.assertIn("Yann Collet", text)
+
     def test_the_chart_is_that_of_the_sources(self):
         folder = "packaging/helm/varve/"
         sources = {name.removeprefix(folder): content

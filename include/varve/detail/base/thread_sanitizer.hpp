@@ -11,7 +11,7 @@
 #include <utility>
 
 // Only ELF linkers accept weak symbols that nothing defines.
-#if defined(__SANITIZE_THREAD__) || !defined(__ELF__)
+#if defined(__SANITIZE_THREAD__) || !defined(__ELF__) || defined(VARVE_PRIVATE)
 #define VARVE_ANNOTATE_ORDER 0
 #elif defined(__has_feature)
 #define VARVE_ANNOTATE_ORDER !__has_feature(thread_sanitizer)

@@ -1,0 +1,15 @@
+# The single header, as its users build it. core_tests.py is the soak stage `single`.
+add_custom_target(varve_single_file_needs ALL)
+add_dependencies(varve_single_file_needs varve_cli)
+
+function(varve_single_file_test name class)
+  add_test(NAME "single file: ${name}"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_single_file.py" ${class})
+  set_tests_properties("single file: ${name}" PROPERTIES LABELS single TIMEOUT 900
+                                                         ENVIRONMENT "VARVE=$<TARGET_FILE:varve_cli>")
+endfunction()
+
+varve_single_file_test("make and gcc build it for C++ and C" Make)
+varve_single_file_test("Meson and clang build it" Meson)
+varve_single_file_test("a private copy lives beside the application's xxHash" Private)
+varve_single_file_test("it has its licences and leaks no macro" Text)
