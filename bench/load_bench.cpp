@@ -6,6 +6,7 @@
 #include "support/leader_load.hpp"
 #include "support/machine.hpp"
 #include "support/process.hpp"
+#include "support/steady.hpp"
 #include "support/topic.hpp"
 
 namespace bench {
@@ -61,7 +62,7 @@ void measure_produce(Sample& sample, const Topic& topic, Producers& producers, s
   const double cpu_before = machine_cpu_seconds();
   const double switches_before = machine_context_switches();
   const Stopwatch watch;
-  std::vector<double> latencies;  // not Latencies, whose range ends at about a second
+  std::vector<double> latencies;
   for (auto& part :
        on_each(producers, [&](LeaderLoad& one) { return one.produce(batches, seconds); }))
     std::ranges::copy(part.get(), std::back_inserter(latencies));
@@ -76,9 +77,7 @@ void measure_produce(Sample& sample, const Topic& topic, Producers& producers, s
     sample.set("bytes_per_byte", (disk->bytes - disk_before->bytes) / copies_bytes);
     sample.set("writes_per_mb", (disk->requests - disk_before->requests) / copies_bytes * 1e6);
   }
-  std::ranges::sort(latencies);
-  sample.set("p50_ns", latencies[latencies.size() / 2]);
-  sample.set("p99_ns", latencies[latencies.size() * 99 / 100]);
+  set_percentiles(sample, latencies);
   sample.set("produced_bytes", bytes);
 }
 
@@ -132,8 +131,73 @@ void sustain(Sample& sample, const Load& load, const std::string& broker, std::i
   settle();
 }
 
+// Fills each partition of one broker to its retention, and a different part of one more segment.
+// They would otherwise all roll at the same moment.
+Offsets fill(const Topic& topic, const LeaderOffsets::value_type& leader, const RecordBatch& batch,
+             std::size_t segment_bytes, std::size_t retention_bytes) {
+  const auto& [port, begins] = leader;
+  const std::size_t batch_bytes = batch.encode().size();
+  Offsets ends;
+  for (const auto& [partition, begin] : begins) {
+    const std::size_t batches =
+        (retention_bytes + segment_bytes + segment_bytes * ends.size() / begins.size()) /
+        batch_bytes;
+    LeaderLoad(port, topic.name(), {{partition, begin}}, batch, 1, false).produce(batches, 0);
+    ends[partition] = begin + static_cast<std::int64_t>(batches) * batch.count();
+  }
+  return ends;
+}
+
+// Batches of 16 KB to a topic whose retention deletes as much as is written. `bytes_per_s` is 0 for
+// full speed.
+void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
+  if (quick()) partitions = (partitions + 9) / 10;
+  const std::size_t segment_bytes = partitions == 1 ? 64u << 20 : 4u << 20;
+  const std::size_t retention_bytes = partitions == 1 ? kept_bytes() : segment_bytes;
+  const Topic topic(from_environment("VARVE_BENCH_BROKER"), partitions, 1,
+                    "load-" + std::to_string(clock_ns()),
+                    {{"segment.bytes", std::to_string(segment_bytes)},
+                     {"retention.bytes", std::to_string(retention_bytes)}});
+  const Payload payload(1000);
+  RecordBatch batch;
+  for (std::uint64_t i = 0; i < 256; ++i) batch.add(payload(i));
+  const LeaderOffsets::value_type leader = *prepare(topic).begin();
+  const Offsets ends = fill(topic, leader, batch, segment_bytes, retention_bytes);
+  batch = {};
+  for (std::uint64_t i = 0; i < 16; ++i) batch.add(payload(i));
+  const double round_bytes = static_cast<double>(batch.encode().size()) * partitions;
+  LeaderLoad load(leader.first, topic.name(), ends, batch, bytes_per_s > 0 ? 1 : 20, false);
+  settle();
+
+  // At full speed it writes in steps, because the rate is not known.
+  const double seconds = bytes_per_s > 0 ? steady_seconds() : 0;
+  const double rounds = std::ceil((seconds > 0 ? seconds * bytes_per_s : 200e6) / round_bytes);
+  RawClient client(leader.first, topic.name());
+  const std::int64_t start = client.start_offset(0);
+  std::vector<double> latencies;
+  double bytes = 0;
+  const Stopwatch watch;
+  do {
+    std::ranges::copy(load.produce(static_cast<std::size_t>(rounds), seconds),
+                      std::back_inserter(latencies));
+    bytes += rounds * round_bytes;
+  } while (seconds == 0 && watch.seconds() < steady_seconds());
+  sample.set("acknowledged_bytes_per_s", bytes / watch.seconds());
+  set_percentiles(sample, latencies);
+  require(quick() || client.start_offset(0) > start, "nothing was deleted");
+  topic.remove();
+  settle();
+}
+
 // bench/targets.toml selects from these combinations.
 const Registration samples([] {
+  for (const std::string broker : {"varve", "kafka"}) {
+    for (const std::int32_t partitions : {1, 100}) {
+      const std::string end = broker + "/" + std::to_string(partitions);
+      add("load/steady/" + end, [=](Sample& sample) { retain(sample, partitions, 32e6); });
+      add("load/steady_full/" + end, [=](Sample& sample) { retain(sample, partitions, 0); });
+    }
+  }
   for (const Load& load :
        {Load{"256k", 256, 1, 800e6}, Load{"cached_256k", 256, 1, 800e6}, Load{"16k", 16, 20, 800e6},
         Load{"cached", 16, 20, 800e6}, Load{"connections", 16, 20, 800e6, 16},

@@ -1,7 +1,10 @@
 // Durable appends to varve and to two other write-ahead logs, raft-engine and OkayWAL.
 #include <algorithm>
 #include <atomic>
+#include <chrono>
+#include <future>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <varve/journal.hpp>
@@ -10,6 +13,7 @@
 #include "peers/rust_wal.hpp"
 #include "support/machine.hpp"
 #include "support/payload.hpp"
+#include "support/steady.hpp"
 #include "support/threads.hpp"
 
 namespace bench {
@@ -39,6 +43,12 @@ class VarveWal {
   void append(std::uint64_t stream, std::uint64_t /*index*/) {
     logs_[stream % logs_.size()].append({.value = varve::bytes(value_)}).value();
   }
+
+  // Keeps about the last `records` of the first log.
+  void keep(std::uint64_t records) {
+    logs_.front().set_retention({.bytes = records * value_.size()}).value();
+  }
+  bool has_trimmed() const { return logs_.front().start_offset().value > 0; }
 
   void check(std::uint64_t /*streams*/, std::uint64_t records) const {
     std::uint64_t durable = 0;
@@ -97,6 +107,77 @@ void run(Sample& sample, const std::string& name, Cell cell) {
     measure(sample, cell, wal);
   }
 }
+
+// A latency counts from when its record was due, so a stall counts for each record that it delays.
+template <class Append>
+void pace(Sample& sample, double per_second, Append&& append) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::chrono::microseconds oversleep{150};
+  const std::chrono::duration<double, std::nano> interval(1e9 / per_second);
+  std::vector<double> latencies(static_cast<std::size_t>(steady_seconds() * per_second));
+  auto due = Clock::now() + interval;
+  for (double& latency : latencies) {
+    std::this_thread::sleep_until(due - oversleep);
+    while (Clock::now() < due) continue;
+    append();
+    latency = (Clock::now() - due).count();
+    due += interval;
+  }
+  set_percentiles(sample, latencies);
+}
+
+// One log that keeps kept_bytes(). `per_second` is 0 for full speed.
+template <class Wal>
+void measure_trimmed(Sample& sample, const Cell& cell, double per_second, Wal& wal) {
+  std::atomic<std::uint64_t> index{0};
+  const auto append = [&] { wal.append(0, ++index); };
+  std::vector<std::future<void>> filling(cell.threads);
+  for (std::future<void>& one : filling) {
+    one = std::async(std::launch::async, [&] {
+      while (index * cell.record_bytes < 2 * kept_bytes()) append();
+    });
+  }
+  for (std::future<void>& one : filling) one.get();
+  if (per_second > 0)
+    pace(sample, per_second, append);
+  else
+    run_threads(sample, cell.threads, cell.seconds, append);
+}
+
+void run_trimmed(Sample& sample, const std::string& name, const Cell& cell, double per_second) {
+  const Directory directory;
+  const Payload payload(cell.record_bytes);
+  const std::uint64_t kept = kept_bytes() / cell.record_bytes;
+  if (name == "varve") {
+    VarveWal wal(1, directory.path(), payload(0));
+    wal.keep(kept);
+    measure_trimmed(sample, cell, per_second, wal);
+    return require(wal.has_trimmed(), "nothing was deleted");
+  }
+  RustWal wal(name, directory.path(), payload(0));
+  auto measuring =
+      std::async(std::launch::async, [&] { measure_trimmed(sample, cell, per_second, wal); });
+  while (measuring.wait_for(std::chrono::milliseconds(500)) != std::future_status::ready)
+    wal.trim(kept);
+  measuring.get();
+}
+
+const Registration trimmed_samples([] {
+  const double seconds = steady_seconds();
+  for (const std::string name : {"varve", "raft_engine"}) {
+    add("wal/" + name + "/paced", [=](Sample& sample) {
+      run_trimmed(sample, name, {1, 1, 16 << 10, seconds}, 2000);
+    });
+  }
+  for (const Cell& cell : {Cell{1, 1, 4 << 10, seconds}, Cell{1, 1, 64 << 10, seconds},
+                           Cell{1, 1, 512 << 10, seconds}, Cell{16, 1, 16 << 10, seconds}}) {
+    for (const std::string name : {"varve", "okaywal"}) {
+      add("wal/" + name + "/trimmed/" + std::to_string(cell.threads) + "/" +
+              std::to_string(cell.record_bytes),
+          [=](Sample& sample) { run_trimmed(sample, name, cell, 0); });
+    }
+  }
+});
 
 const Registration samples([] {
   for (const Cell& cell :

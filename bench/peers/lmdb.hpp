@@ -33,6 +33,7 @@ class LmdbStore {
     write([&](MDB_txn* transaction) {
       number = next_++;  // one transaction at a time
       put(transaction, number, value);
+      trim(transaction);
     });
     return number;
   }
@@ -40,8 +41,12 @@ class LmdbStore {
     write([&](MDB_txn* transaction) {
       for (std::size_t i = 0; i < count; ++i) put(transaction, first + i, payload(first + i));
       next_ = first + count;
+      trim(transaction);
     });
   }
+
+  void keep(std::uint64_t records, std::size_t /*record_bytes*/) { kept_ = records; }
+  std::uint64_t first() const { return first_; }
 
   class Reader {
    public:
@@ -110,10 +115,25 @@ class LmdbStore {
     MDB_val data{value.size(), const_cast<char*>(value.data())};
     check(mdb_put(transaction, table_, &key, &data, MDB_APPEND));
   }
+  // Many at once, which is cheaper than one with each append.
+  void trim(MDB_txn* transaction) {
+    if (kept_ == 0 || next_ < first_ + kept_ + 1000) return;
+    MDB_cursor* cursor = nullptr;  // ends with the transaction
+    check(mdb_cursor_open(transaction, table_, &cursor));
+    MDB_val key{};
+    MDB_val value{};
+    check(mdb_cursor_get(cursor, &key, &value, MDB_FIRST));
+    for (; first_ + kept_ < next_; ++first_) {
+      check(mdb_cursor_del(cursor, 0));
+      check(mdb_cursor_get(cursor, &key, &value, MDB_NEXT));
+    }
+  }
 
   std::unique_ptr<MDB_env, Close> environment_;
   MDB_dbi table_ = 0;
   std::uint64_t next_ = 0;
+  std::uint64_t first_ = 0;
+  std::uint64_t kept_ = 0;  // 0: all
 };
 
 using Lmdb = LmdbStore<0>;

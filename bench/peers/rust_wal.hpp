@@ -28,6 +28,12 @@ class RustWal {
     require(append_(peer_.get(), stream, index), "the peer refused a record");
   }
 
+  // Keeps about the last `records` of stream 0. Any thread.
+  void trim(std::uint64_t records) {
+    require(find<bool(Peer*, std::uint64_t)>("wal_peer_trim")(peer_.get(), records),
+            "the peer did not trim");
+  }
+
   void check(std::uint64_t streams, std::uint64_t records) const {
     const auto held = find<std::int64_t(Peer*, std::uint64_t)>("wal_peer_records");
     const std::int64_t count = held(peer_.get(), streams);

@@ -26,6 +26,7 @@ class Sqlite {
     run(safety == Safety::power ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = OFF");
     run("CREATE TABLE IF NOT EXISTS log (number INTEGER PRIMARY KEY, value BLOB)");
     insert_ = prepare("INSERT INTO log VALUES (?, ?)");
+    delete_ = prepare("DELETE FROM log WHERE number = ?");
   }
 
   std::uint64_t append(std::string_view value) {
@@ -38,6 +39,11 @@ class Sqlite {
     for (std::size_t i = 0; i < count; ++i) insert(first + i, payload(first + i));
     run("COMMIT");
     next_ = first + count;
+  }
+  void remove(std::uint64_t number) {
+    check(sqlite3_bind_int64(delete_.get(), 1, static_cast<sqlite3_int64>(number)));
+    step(delete_);
+    check(sqlite3_reset(delete_.get()));
   }
 
  private:
@@ -110,6 +116,7 @@ class Sqlite {
   std::mutex mutex_;
   std::unique_ptr<sqlite3, Delete> connection_;
   Statement insert_;
+  Statement delete_;
   std::uint64_t next_ = 0;
 };
 

@@ -27,6 +27,11 @@ class VarveStore {
     require(offsets.begin.value == first && offsets.size() == count, "wrong offsets");
   }
 
+  void keep(std::uint64_t records, std::size_t record_bytes) {
+    log_.set_retention({.bytes = records * record_bytes}).value();
+  }
+  std::uint64_t first() const { return log_.start_offset().value; }
+
   varve::Log& log() { return log_; }
 
   class Reader {

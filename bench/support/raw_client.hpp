@@ -47,6 +47,17 @@ class RawClient {
     }
   }
 
+  // With ListOffsets version 1.
+  std::int64_t start_offset(std::int32_t partition) {
+    constexpr std::int64_t earliest = -2;
+    send(sized<4>(request_header(2, 1) + fixed<4>(-1) + fixed<4>(1) + sized<2>(topic_) +
+                  fixed<4>(1) + fixed<4>(partition) + fixed<8>(earliest)));
+    FieldReader in = receive();
+    require(partition_count(in) == 1 && read_partition(in) == partition, "a partition is missing");
+    in.take(8);  // timestamp
+    return in.read<std::int64_t>();
+  }
+
   // The offset of the first batch that compaction has left in partition 0.
   std::int64_t first_offset() {
     std::optional<std::int64_t> first;

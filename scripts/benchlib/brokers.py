@@ -115,6 +115,8 @@ class Broker:
             "auto.create.topics.enable=false",
             # By default, a topic's files would be deleted a minute later, during another sample.
             "log.segment.delete.delay.ms=250",
+            # By default, retention would not run during a sample.
+            "log.retention.check.interval.ms=1000",
         ]
         if self.name == "kafka_sync":
             settings.append("log.flush.interval.messages=1")

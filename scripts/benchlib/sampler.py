@@ -30,7 +30,8 @@ SAMPLE_S_MAX = 400
 WARM_UPS = {
     "traffic_bench": (60, [f"traffic/{load}/{{}}/{partitions}"
                            for partitions in (1, 100) for load in ("request", "paced")]),
-    "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1"]),
+    "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1",
+                         "load/steady/{}/100"]),
 }
 WARM_UP_QUICK_S = 5
 LONG_S = 5  # a sample that took longer is not repeated

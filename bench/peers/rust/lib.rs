@@ -101,6 +101,16 @@ pub extern "C" fn wal_peer_append(peer: &Peer, stream: u64, index: u64) -> bool 
     reported(peer.append(stream, index)).is_some()
 }
 
+/// Lets raft-engine delete all but the last `kept` records of stream 0. OkayWAL keeps none.
+#[no_mangle]
+pub extern "C" fn wal_peer_trim(peer: &Peer, kept: u64) -> bool {
+    let Store::RaftEngine(engine) = &peer.store else {
+        return true;
+    };
+    engine.compact_to(0, engine.last_index(0).unwrap_or(0).saturating_sub(kept));
+    reported(engine.purge_expired_files().map_err(Into::into)).is_some()
+}
+
 /// Returns how many records the streams below `streams` hold, or -1 if the peer keeps none.
 #[no_mangle]
 pub extern "C" fn wal_peer_records(peer: &Peer, streams: u64) -> i64 {
