@@ -299,7 +299,6 @@ bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner,
   for (const Bytes part : queued.parts) queued_bytes_ += part.size();
   if (!queued.loan) return true;
   ++loans_;
-  queued.recheck_at = Clock::now() + options_.loan_recheck_after;
   if (loan_deadline_.at == Clock::time_point::max()) arm(loan_deadline_, options_.loan_timeout, {});
   return true;
 }
@@ -345,7 +344,6 @@ void Stream::write_lent(const auto& completed) {
   const bool reaches_end = next_part_ + buffers.size() == message.parts.size() &&
                            buffers.back().size() == message.parts.back().size();
   const bool is_last_byte = reaches_end && asio::buffer_size(buffers) == 1;
-  if (is_last_byte && Clock::now() >= message.recheck_at) recall(message);
   if (tls_ || !message.loan->is_current() || !is_resident(socket_, buffers)) recall(message);
   awaits_copy_ = message.recalled;
   if (awaits_copy_) return;

@@ -37,9 +37,6 @@ struct StreamOptions {
   std::chrono::milliseconds unacknowledged_timeout{0};
   // How long a queued message may refer to a mapped file before its unsent part is copied.
   std::chrono::milliseconds loan_timeout{250};
-  // A lent message that takes this long is verified again before its last byte, because its pages
-  // may have been evicted and read again.
-  std::chrono::milliseconds loan_recheck_after{25};
   // Released when the Stream is destroyed.
   std::shared_ptr<void> held{};
 };
@@ -137,7 +134,6 @@ class Stream : public std::enable_shared_from_this<Stream> {
     std::vector<Bytes> parts{};
     std::shared_ptr<const void> owner{};
     std::shared_ptr<const Loan> loan{};
-    Clock::time_point recheck_at{};
     bool recalled = false;          // nothing more of it is sent until the copy arrives
     std::vector<std::byte> copy{};  // replaces the loan
   };

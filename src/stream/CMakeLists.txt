@@ -128,6 +128,7 @@ set(sources
     partition/partition_state.cpp
     partition/producer_snapshots.cpp
     partition/producer_state.cpp
+    partition/read_ahead.cpp
     partition/replica_selector.cpp
     partition/replicated_partition.cpp
     partition/replicated_partition_append.cpp

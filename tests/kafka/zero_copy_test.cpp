@@ -201,6 +201,19 @@ TEST_CASE("kafka copies: two workers fill a response as one would") {
   }
 }
 
+TEST_CASE("kafka copies: a backlog arrives whole although it is read ahead") {
+  MappedRig rig(1, {{"segment.bytes", "1048576"}});
+  std::string all;
+  for (int i = 0; i < 30; ++i) all += rig.append(100'000);
+  std::string received;
+  for (std::int64_t offset = 0; offset < 30; offset += 3) {
+    wire::FetchRequest fetch = fetch_of(offset);
+    fetch.topics[0].partitions[0].bytes_max = 350'000;
+    received += records_of(rig.client.call(fetch, 12));
+  }
+  CHECK((received == all));
+}
+
 TEST_CASE("kafka copies: a damaged batch is not sent from the mapping") {
   MappedRig rig;
   const std::string good = rig.append(100'000);

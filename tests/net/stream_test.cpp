@@ -99,7 +99,7 @@ TEST_CASE("net: a peer that does not read ends a loan, and gets a checked copy",
 TEST_CASE("net: a lent message is completed only after its check", "[net]") {
   ManualLoan loan{.intact = GENERATE(true, false), .current_checks = GENERATE(0, 1, 2)};
   const int checks = loan.current_checks;
-  Site site({.stream = {.loan_timeout = {}, .loan_recheck_after = std::chrono::hours(1)}});
+  Site site({.stream = {.loan_timeout = {}}});
   Peer& client = site.connect();
   site.served.at(0)->stream->write({bytes("lent")}, nullptr, loan.lend());
   site.served.at(0)->stream->write(">");
@@ -109,18 +109,6 @@ TEST_CASE("net: a lent message is completed only after its check", "[net]") {
   loan.finish();
   REQUIRE(site.run_until([&] { return client.closed || client.received.size() == 5; }));
   CHECK(client.received == (loan.intact || checks == 2 ? "lent>" : checks == 1 ? "len" : ""));
-}
-
-TEST_CASE("net: a lent message that took long is verified again before its last byte", "[net]") {
-  ManualLoan loan{.intact = GENERATE(true, false)};
-  Site site({.stream = {.loan_timeout = {}, .loan_recheck_after = {}}});
-  Peer& client = site.connect();
-  site.served.at(0)->stream->write({bytes("lent")}, nullptr, loan.lend());
-  client.read_all();
-  REQUIRE(site.run_until([&] { return loan.is_recalled(); }));
-  loan.finish();
-  REQUIRE(site.run_until([&] { return client.closed || client.received.size() == 4; }));
-  CHECK(client.received == (loan.intact ? "lent" : "len"));
 }
 
 TEST_CASE("net: the socket thread does not read a lent page that is not in memory", "[net]") {

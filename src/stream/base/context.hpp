@@ -33,6 +33,9 @@ VARVE_EXPORT std::shared_ptr<IdBudget> make_producer_budget(Context& context);
 class DiskBudget;
 VARVE_EXPORT std::shared_ptr<DiskBudget> make_disk_budget();
 
+class ReadAhead;
+VARVE_EXPORT std::shared_ptr<ReadAhead> make_read_ahead(Context& context);
+
 class BrokerClock;
 // Replaces system_environment() in `options`. Returns null if they have another one.
 VARVE_EXPORT std::shared_ptr<BrokerClock> install_broker_clock(BrokerOptions& options);
@@ -53,6 +56,7 @@ struct Context {
   BrokerJournal journal{};
   NodeCapacity capacity{*this};
   std::shared_ptr<DiskBudget> disk = make_disk_budget();
+  std::shared_ptr<ReadAhead> read_ahead = make_read_ahead(*this);
   std::shared_ptr<BrokerClock> clock = install_broker_clock(options);  // may be null
 
   bool supports(Feature feature) const {

@@ -7,6 +7,7 @@
 
 #include "stream/base/shared_loop.hpp"
 #include "stream/format/aborted_list.hpp"
+#include "stream/partition/read_ahead.hpp"
 #include "stream/partition/replica_selector.hpp"
 
 namespace varve::inline v0::stream {
@@ -67,6 +68,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
     std::int64_t offset = wanted.offset;  // where the partition continues
     std::atomic<bool> changed{true};
     bool follows = false;  // the last view was that of a follower
+    bool has_backlog = false;
     FetchedPartition result{};
     std::uint64_t aborted_revision = 0;                         // before its first batch was read
     std::optional<std::vector<AbortedTransaction>> archived{};  // if it was read from there
@@ -191,7 +193,8 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
     limits.at_least_one = total_ == 0;
     limits.other_bytes = total_ - before;
     if (view.archive && !limits.retry) limits.retry = callback(&Fetch::wake);
-    ReadProgress progress = read_batches(view, cursor.offset, limits, cursor.result);
+    ReadProgress progress = context_.read_ahead->read(view, cursor.offset, limits, cursor.result);
+    cursor.has_backlog = progress.full && !cursor.result.borrowed.empty();
     if (progress.aborted) cursor.archived.swap(progress.aborted);
     total_ += cursor.result.size_bytes() - before;
     return progress;
@@ -272,6 +275,17 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
     ++context_.counters.fetches;
     context_.counters.bytes_out += total_.load();
     std::exchange(done_, nullptr)(std::move(results_));
+    if (total_ >= backlog_bytes_min) read_ahead();
+  }
+
+  void read_ahead() {
+    for (Cursor& cursor : cursors_) {
+      if (!cursor.has_backlog || cursor.follows) continue;
+      PartitionView view = cursor.partition->view();
+      const std::int64_t end = view.visible_end(request_.isolation);
+      context_.read_ahead->start(std::move(view), cursor.offset, end,
+                                 std::min(size_from(cursor.wanted.bytes_max), total_max()));
+    }
   }
 
   static std::size_t size_from(std::int32_t value) {
