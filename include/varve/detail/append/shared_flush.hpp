@@ -12,6 +12,8 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <thread>
 #include <utility>
 
 #include "varve/detail/append/gathering.hpp"
@@ -91,6 +93,8 @@ class SharedFlush {
       if (!ended_.wait(key, deadline)) return;
     }
     ended_.cancel();
+    if (const Deadline due = std::exchange(next_round_, std::nullopt))
+      std::this_thread::sleep_until(std::min(*due, deadline.value_or(*due)));
     if (gathers) gathering_.wait();
     run_round();
     {
@@ -104,6 +108,7 @@ class SharedFlush {
 
   // One thread at a time.
   Result<void> write_back() {
+    written_back_ = 0;
     const auto begun = store_.begin_write_back();
     const auto cut = begun.value_or(std::nullopt);
     for_each_member([&](Member& member) {
@@ -113,7 +118,8 @@ class SharedFlush {
     if (!begun.has_value()) return begun.error();
     if (!cut) return {};
     VARVE_TRY(store_.end_write_back(*cut));
-    if (cut->renews) for_each_member([](Member& member) { member.note_renewals(); });
+    if (cut->renews && !renewing_) renewing_ = Cursor();
+    if (renewing_) note_renewals();
     return cut->resumes ? write_back() : Result<void>();
   }
 
@@ -153,6 +159,8 @@ class SharedFlush {
     }
     const auto took = std::chrono::steady_clock::now() - begin;
     gathering_.end(took);
+    if (const auto delay = store_.delay_after_round(written_back_, took); delay.count() != 0)
+      next_round_ = begin + took + delay;
     for (; good && collected != nullptr; collected = collected->next_collected_)
       collected->publish(took);
     if (store_.needs_write_back()) wake_();
@@ -164,25 +172,37 @@ class SharedFlush {
     std::size_t visited = 0;
   };
 
+  template <class Visit>
+  bool visit_next(Cursor& cursor, const Visit& visit) noexcept {
+    Member* const member = hold_next(cursor);
+    if (member == nullptr) return false;
+    (void)guarded([&] { visit(*member); });
+    const std::lock_guard lock(mutex_);
+    member->held_ = false;
+    unused_.notify_all();
+    return true;
+  }
+
+  // Each log stores its manifest for this. So that the journal does not fill meanwhile, it pauses
+  // when a write-back is due, and goes on after that.
+  void note_renewals() noexcept {
+    constexpr std::size_t members_min = 64;
+    for (std::size_t count = 0; count < members_min || !store_.needs_write_back(); ++count) {
+      if (!visit_next(*renewing_, [](Member& member) { member.note_renewals(); }))
+        return renewing_.reset();
+    }
+  }
+
   // Visits one member after the other, which leaves the disk to the rounds. While that is too
   // slow, helper threads join, because a full journal costs each log a sync per append.
   template <class Visit>
   void for_each_member(const Visit& visit) noexcept {
     Cursor cursor;
-    const auto visit_next = [&] {
-      Member* const member = hold_next(cursor);
-      if (member == nullptr) return false;
-      (void)guarded([&] { visit(*member); });
-      const std::lock_guard lock(mutex_);
-      member->held_ = false;
-      unused_.notify_all();
-      return true;
-    };
     const auto catch_up = [&] {
-      while (visit_next() && is_behind(cursor)) {
+      while (visit_next(cursor, visit) && is_behind(cursor)) {
       }
     };
-    while (visit_next())
+    while (visit_next(cursor, visit))
       if (is_behind(cursor)) run_in_parallel(catch_up);
   }
 
@@ -190,7 +210,8 @@ class SharedFlush {
     if (store_.options().background == Background::manual) return false;
     const std::lock_guard lock(mutex_);
     const std::size_t all = std::max(cursor.visited, members_.size());
-    return store_.is_behind(static_cast<double>(cursor.visited) / static_cast<double>(all));
+    written_back_ = static_cast<double>(cursor.visited) / static_cast<double>(all);
+    return store_.is_behind(written_back_);
   }
 
   template <class Work>
@@ -225,7 +246,11 @@ class SharedFlush {
   std::atomic<std::uint64_t> started_{0};  // rounds
   std::atomic<std::uint64_t> finished_{0};
 
+  std::atomic<double> written_back_{0};  // the share of the members, by the running write-back
+  std::optional<Cursor> renewing_;       // for the write-back
+
   std::atomic<bool> running_{false};  // the thread that sets it runs the round
+  Deadline next_round_{};             // for that thread; set while the write-back is far behind
   EventCount ended_;
   Gathering gathering_;
 };

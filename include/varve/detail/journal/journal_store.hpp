@@ -50,6 +50,11 @@ class JournalStore {
   bool is_behind(double done) const noexcept {
     return !stopped_ && is_write_back_behind(grown_bytes_, threshold(), done);
   }
+  std::chrono::nanoseconds delay_after_round(double done,
+                                             std::chrono::nanoseconds took) const noexcept {
+    if (options_.background == Background::manual || !accepts()) return {};
+    return round_delay(grown_bytes_, limit_bytes_, done, took);
+  }
   // It has failed or is closing, so its logs should release their leases.
   bool is_stopped() const noexcept { return stopped_; }
   void stop() noexcept { stopped_ = true; }

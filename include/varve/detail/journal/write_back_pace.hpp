@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 
 namespace varve::inline v0::detail {
@@ -26,6 +27,18 @@ constexpr bool is_write_back_behind(std::uint64_t grown_bytes, std::uint64_t thr
                                     double done) noexcept {
   return threshold != 0 &&
          static_cast<double>(grown_bytes) >= (1.25 + 0.6 * done) * static_cast<double>(threshold);
+}
+
+// How long the next round waits after one that took that long. At twice its limit the journal takes
+// no more, and each log pays a sync for each append. Slowing down before costs far less latency.
+constexpr std::chrono::nanoseconds round_delay(std::uint64_t grown_bytes, std::uint64_t limit_bytes,
+                                               double done,
+                                               std::chrono::nanoseconds took) noexcept {
+  constexpr std::chrono::nanoseconds took_max = std::chrono::milliseconds(5);
+  if (limit_bytes == 0) return {};
+  const double fill = static_cast<double>(grown_bytes) / static_cast<double>(limit_bytes);
+  const double rounds = std::clamp(10 * (fill - 1.4 - 0.4 * done), 0.0, 3.0);
+  return std::chrono::duration_cast<std::chrono::nanoseconds>(rounds * std::min(took, took_max));
 }
 
 }  // namespace varve::inline v0::detail
