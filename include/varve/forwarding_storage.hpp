@@ -48,6 +48,9 @@ class ForwardingFile : public StorageFile {
   Result<void> resize(std::uint64_t size) override { return inner_->resize(size); }
   Result<void> sync() override { return inner_->sync(); }
   void write_out() const noexcept override { inner_->write_out(); }
+  Result<void> write_out_range(Position begin, Position end) const override {
+    return inner_->write_out_range(begin, end);
+  }
   void drop_cache() const noexcept override { inner_->drop_cache(); }
   Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override {
     return inner_->map(size, mode);

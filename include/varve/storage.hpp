@@ -53,6 +53,9 @@ class StorageMapping {
   // Like finish(), for the whole pages in [begin, end). It is only a hint: any thread may read and
   // store anywhere in the mapping, meanwhile and afterwards.
   virtual void finish_range(Position /*begin*/, Position /*end*/) noexcept {}
+
+  // A hint to start reading [begin, end) from the disk, and nothing around it. Any thread.
+  virtual void prefetch(Position /*begin*/, Position /*end*/) noexcept {}
 };
 
 // An open file. The const members may be called from any thread at any time. So may write_at,
@@ -150,6 +153,11 @@ class VARVE_EXPORT StorageFile {
   // Like write_zeros(), with the same threading rules, but may free the room of the bytes instead,
   // as release() does. The default calls write_zeros().
   virtual Result<void> erase(Position begin, Position end) { return write_zeros(begin, end); }
+
+  // Like write_out(), for the bytes in [begin, end), and returns when they are written. They still
+  // need sync(). An error means that they may be lost, and fails the log. It must not keep sync() on
+  // another object for the same file from reporting that. The default does nothing.
+  virtual Result<void> write_out_range(Position /*begin*/, Position /*end*/) const { return {}; }
 };
 
 enum class OpenMode : std::uint8_t {

@@ -13,6 +13,7 @@
 
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/platform.hpp"
 #include "support/storage_contract.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/file_storage.hpp"
@@ -148,6 +149,33 @@ TEST_CASE("page cache: what replicas read again is given back", "[log][replica][
   for (std::size_t i = 0; i + 3 < segments.size(); ++i)
     CHECK(cached_bytes(directory.path() / segments[i].file) == 0);
   CHECK(cached_bytes(directory.path() / segments[segments.size() - 2].file) > segment_size / 2);
+}
+
+TEST_CASE("page cache: a cold point read loads little more than its record", "[log]") {
+  const TempDir directory;
+  if (!has_medium(directory.path()) || is_posix_variant) return;
+  Options options;
+  options.segment_bytes = 4u << 20;
+  const std::vector<std::byte> value(1000);
+  {
+    Log log = Log::open(directory.path(), options).value();
+    for (int i = 0; i < 7000; ++i) log.append({.value = value}, {.ack = Ack::os}).value();
+  }
+  const Log log = Log::open(directory.path(), options).value();
+  const SegmentInfo segment = log.segments().at(GENERATE(0U, 1U));  // sealed, active
+  const auto path = directory.path() / segment.file;
+  log.read(segment.offsets.begin + 100).value();  // opens the segment
+  open_file_storage(directory.path(), false)
+      .value()
+      ->open(segment.file, OpenMode::read)
+      .value()
+      ->drop_cache();
+  const std::uint64_t before = cached_bytes(path);
+  REQUIRE(before < segment.bytes / 2);
+  for (const std::uint64_t record : {901U, 1302U, 1703U, 2104U})
+    log.read(segment.offsets.begin + record).value();
+  const auto page = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  CHECK(cached_bytes(path) <= before + 4 * (8 * page));
 }
 
 TEST_CASE("page cache: nothing is given back unless asked for", "[log]") {

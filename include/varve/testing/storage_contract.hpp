@@ -214,6 +214,7 @@ inline void check_bytes(StorageBackend& storage) {
     const std::string content(3'000'000, 'x');
     const auto file = make_file(storage, "a", content);
     open_file(storage, "a", OpenMode::read)->write_out();
+    CHECK(open_file(storage, "a", OpenMode::read)->write_out_range({5'000}, {2'000'000}));
     CHECK(read_text(*file, 0, content.size() + 1) == content);
     CHECK(file->sync());
   }

@@ -9,4 +9,5 @@ target_sources(
   appender_roll.cpp
   appender_space.cpp
   file_watch.cpp
-  native_encoding.cpp)
+  native_encoding.cpp
+  write_out.cpp)

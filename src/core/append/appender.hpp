@@ -43,6 +43,14 @@ struct Filling {
   std::optional<std::int64_t> first_append_ms{};  // unless that was before the log was opened
 };
 
+// A part of the active segment that is complete, and probably only in the page cache.
+struct Unwritten {
+  std::shared_ptr<SegmentFile> file{};  // null: there is none
+  Position begin{};
+  Position end{};
+  bool has_more = false;
+};
+
 class Appender final : FlushSource {
  public:
   // `active`: the segment to go on with, after a clean close; null otherwise. The references outlive it.
@@ -120,6 +128,11 @@ class Appender final : FlushSource {
   // or to flush. Neither must call back.
   void on_work(std::function<void()> ahead, std::function<void()> chores);
 
+  // Sets what is called when take_unwritten() has something. It must not call back.
+  void on_unwritten(std::function<void()> call);
+  // Returns each part once, and only of a log whose WritePlan asks for that.
+  Unwritten take_unwritten(std::uint64_t bytes_max) noexcept;
+
   // Gets the disk space that an append of that size needs, but appends nothing.
   Result<void> reserve_append(std::uint64_t bytes);
 
@@ -151,6 +164,8 @@ class Appender final : FlushSource {
     std::uint64_t pages_from = 0;  // what was ready at the last wake-up
     bool spare = false;
     std::uint64_t size = 0;  // the segment's, rounded down to a power of two
+    bool write_out = false;
+    std::uint64_t written_out = 0;  // the end of the last Unwritten
   };
 
   Result<std::optional<OffsetRange>> append_packed(const MeasuredBatch& batch,
@@ -197,6 +212,8 @@ class Appender final : FlushSource {
   void tick_clock(Ack ack) noexcept;
   void note_first_append() noexcept;
   void notice_work() noexcept;
+  std::uint64_t unwritten_begin() const noexcept;
+  std::uint64_t unwritten_bytes() const noexcept;
 
   // FlushSource
   SegmentWriter* written_segment() const noexcept override {
@@ -231,6 +248,7 @@ class Appender final : FlushSource {
   bool sync_noticed_ = false;  // since the last flush
   std::function<void()> call_ahead_;
   std::function<void()> call_chores_;
+  std::function<void()> call_write_out_;
   FileWatch files_{*core_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_

@@ -1,4 +1,5 @@
 // Appender: what it asks of the background threads, and the state that they read.
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -16,12 +17,49 @@ namespace varve::inline v0::detail {
   bool ahead = std::exchange(asked_.size, size) != size;
   if (!asked_.spare && wants_spare()) asked_.spare = ahead = true;
   if (ahead) call_ahead_();
+  if (call_write_out_ && !asked_.write_out && unwritten_bytes() != 0) {
+    asked_.write_out = true;
+    call_write_out_();
+  }
   if (!has_policy_) return;
   const std::uint64_t every = core_->options.sync.every_bytes;
   bool sync = every != 0 && unsynced_bytes() >= every;
   // From the first record that is not durable on, time counts. A log that is idle wakes nobody.
   if (!sync_noticed_ && core_->options.sync.every.count() > 0) sync_noticed_ = sync = true;
   if (sync) call_chores_();
+}
+
+void Appender::on_unwritten(std::function<void()> call) {
+  const std::lock_guard lock(mutex_);
+  call_write_out_ = std::move(call);
+}
+
+std::uint64_t Appender::unwritten_begin() const noexcept {
+  const std::uint64_t base = active_->base_position();
+  return std::max(asked_.written_out, std::max(flusher_.files().synced_position(), base) - base);
+}
+
+// Zero if they are too few to be worth a write. The last page is left out, because appends still
+// store into it. Without a SyncPolicy, so is what the journal does not have: its sync is near.
+std::uint64_t Appender::unwritten_bytes() const noexcept {
+  if (!plan_.writes_out) return 0;
+  const std::uint64_t base = active_->base_position();
+  const std::uint64_t end = has_policy_ ? end_position() : flusher_.files().durable_position();
+  const std::uint64_t whole = (std::max(end, base) - base) / medium_page_bytes * medium_page_bytes;
+  const std::uint64_t begin = unwritten_begin();
+  return whole >= begin + WritePolicy::large_sync_bytes ? whole - begin : 0;
+}
+
+Unwritten Appender::take_unwritten(std::uint64_t bytes_max) noexcept {
+  const std::lock_guard lock(mutex_);
+  asked_.write_out = false;
+  if (written_segment() == nullptr || core_->closed.load() || core_->failure.happened()) return {};
+  const std::uint64_t bytes = std::min(unwritten_bytes(), bytes_max);
+  if (bytes == 0) return {};
+  const Position begin{unwritten_begin()};
+  asked_.written_out = begin.value + bytes;
+  asked_.write_out = unwritten_bytes() != 0;
+  return {active_->shared_file(), begin, begin + bytes, asked_.write_out};
 }
 
 void Appender::wake_maintenance() {

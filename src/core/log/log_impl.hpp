@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "append/appender.hpp"
+#include "append/write_out.hpp"
 #include "log/callback_appends.hpp"
 #include "log/replica_writer.hpp"
 #include "maintenance/maintenance.hpp"
@@ -53,6 +54,7 @@ struct Log::Impl {
   Helper freer{};     // frees disk space in steps, on the recorder's thread
   Helper compactor{};
   Helper unmapper{};  // closes idle segments, also of a read-only log; see wake_unmapper()
+  std::optional<detail::WriteOut> write_out{};  // on the recorder's thread
   std::optional<detail::CallbackAppends> callbacks{};
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
@@ -92,6 +94,7 @@ struct Log::Impl {
     if (core) core->segments.set_timer(nullptr);  // which Readers and Pins may keep
     if (core) core->free_files.on_work(nullptr);
     freer.place.reset();
+    write_out.reset();
     unmapper.place.reset();
     ahead.place.reset();
     recorder.place.reset();

@@ -298,6 +298,8 @@ Result<void> Log::Impl::start_background() {
     return next;
   });
   core->free_files.on_work([this] { freer.place->notify(); });
+  if (core->options.journal || core->options.reserve_bytes != 0)
+    write_out.emplace(*core, *appender, *recorder.thread);
   if (core->options.compaction) VARVE_TRY(start_compactor());
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
   core->position_listener.set([this] {

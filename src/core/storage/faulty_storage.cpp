@@ -118,6 +118,8 @@ class FaultyMapping final : public StorageMapping {
     inner_->finish_range(begin, end);
   }
 
+  void prefetch(Position begin, Position end) noexcept override { inner_->prefetch(begin, end); }
+
   Result<void> populate(Position begin, Position end) override {
     const Call call = state_->begin(StorageOp::map, *inode_, life_);
     return call ? inner_->populate(begin, end) : Result<void>(*call.error);
@@ -166,6 +168,9 @@ class FaultyFile final : public StorageFile {
 
   void release(Position begin, Position end) noexcept override { inner_->release(begin, end); }
   void write_out() const noexcept override { inner_->write_out(); }
+  Result<void> write_out_range(Position begin, Position end) const override {
+    return inner_->write_out_range(begin, end);
+  }
   void drop_cache() const noexcept override { inner_->drop_cache(); }
 
   Result<void> write_at(Position position, Bytes data) override {

@@ -102,6 +102,14 @@ class FileMapping final : public StorageMapping {
     (void)::madvise(data(), static_cast<std::size_t>(last), MADV_NORMAL);
   }
 
+  // A page fault would read the disk's whole read-ahead window around the page.
+  void prefetch(Position begin, Position end) noexcept override {
+    const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+    const std::uint64_t last = std::min<std::uint64_t>(end.value, size());
+    const std::uint64_t first = std::min(begin.value, last) / page_bytes * page_bytes;
+    (void)::madvise(data() + first, static_cast<std::size_t>(last - first), MADV_WILLNEED);
+  }
+
   Result<void> populate(Position begin, Position end) override {
     if (end < begin || end.value > size()) {
       return Error(Errc::invalid_argument, path_ + ": populate beyond the mapping");
@@ -314,6 +322,21 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
     static_cast<void>(retry([&] { return ::ftruncate(fd_.get(), static_cast<off_t>(*before)); }));
   }
   return done;
+}
+
+Result<void> PosixFile::write_out_range(Position begin, Position end) const {
+  const auto use = directory_->try_use();
+  if (!use || end <= begin) return {};
+  const int written = retry([&] {
+    return platform::write_back(fd_.get(), static_cast<off_t>(begin.value),
+                                static_cast<off_t>(end - begin));
+  });
+  if (written == 0) return {};
+  // A kernel or a sandbox that refuses the call has written nothing, and so has lost nothing.
+  const bool refused = errno == ENOSYS || errno == EPERM || errno == EACCES || errno == EINVAL ||
+                       errno == EOPNOTSUPP;
+  if (refused) return {};
+  return failure(path_, "write to the disk at " + std::to_string(begin.value));
 }
 
 Result<void> PosixFile::check_space() const {

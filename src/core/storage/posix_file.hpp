@@ -92,6 +92,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
       if (platform::write_back(fd_.get(), at, step) != 0) return;
   }
 
+  Result<void> write_out_range(Position begin, Position end) const override;
+
   void drop_cache() const noexcept override {
     const auto use = directory_->try_use();
     if (!use) return;

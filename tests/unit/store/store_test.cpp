@@ -376,7 +376,10 @@ class NotingMapping final : public StorageMapping {
     return {};
   }
 
+  void prefetch(Position begin, Position end) noexcept override { prefetched += end - begin; }
+
   std::vector<std::pair<std::uint64_t, std::uint64_t>> asked{};
+  std::uint64_t prefetched = 0;
   bool failing = false;
   Position bad{~std::uint64_t{0}};  // cannot be read
 
@@ -392,10 +395,10 @@ TEST_CASE("store: mapped bytes are populated once, more at once for whoever walk
   PopulatedBlocks populated(size);
   {
     MappedSource seeking(mapping, {size}, &populated, "a");
-    REQUIRE(seeking.at({3 * block + 5}, 4096));
-    CHECK(mapping.asked == Asked{{3 * block, 4 * block}});
-    REQUIRE(seeking.at({10 * block - 8}, 16));  // across a border
-    CHECK(mapping.asked.back() == std::pair{9 * block, 11 * block});
+    REQUIRE(seeking.at({30 * block + 5}, 4096));
+    CHECK(mapping.asked == Asked{{30 * block, 34 * block}});
+    REQUIRE(seeking.at({100 * block - 8}, 16));  // across a border
+    CHECK(mapping.asked.back() == std::pair{99 * block, 103 * block});
   }
   mapping.asked.clear();
   MappedSource walking(mapping, {size}, &populated, "a");
@@ -403,12 +406,30 @@ TEST_CASE("store: mapped bytes are populated once, more at once for whoever walk
   CHECK(mapping.asked.size() < 12);
   std::uint64_t sum = 0;
   for (const auto& [begin, end] : mapping.asked) sum += end - begin;
-  CHECK(sum == size - 3 * block);  // all but what was populated before
+  CHECK(sum == size - 8 * block);  // all but what was populated before
   mapping.asked.clear();
   mapping.failing = true;
   MappedSource again(mapping, {size}, &populated, "a");
   for (std::uint64_t at = 0; at + 4096 < size; at += 4096) REQUIRE(again.at({at}, 4096));
   CHECK(!again.at({size - 50}, 50));  // a block that is not whole is never taken for granted
+}
+
+TEST_CASE("store: a seek loads only its frames from the disk, and a scan much more", "[store]") {
+  constexpr std::uint64_t size = 4u << 20;
+  constexpr std::uint64_t from = 1'000'000;
+  NotingMapping mapping(size);
+  PopulatedBlocks populated(size);
+  for (int round = 0; round < 2; ++round) {  // the second needs no call
+    MappedSource seeking(mapping, {size}, &populated, "a");
+    for (const std::uint64_t at : {from, from + 4000}) REQUIRE(seeking.at({at}, 4144));
+    REQUIRE(mapping.asked.size() == 1);
+    CHECK(mapping.asked[0].second - mapping.asked[0].first <= 16u << 10);
+    CHECK(mapping.prefetched == 12u << 10);
+  }
+  MappedSource walking(mapping, {size}, &populated, "a");
+  for (std::uint64_t at = from; at < size; at += 4000) REQUIRE(walking.at({at}, 4144));
+  CHECK(mapping.asked.size() < 9);
+  CHECK(mapping.prefetched < 256u << 10);
 }
 
 TEST_CASE("store: one place that cannot be read hides nothing before it", "[store]") {

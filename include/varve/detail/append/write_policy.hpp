@@ -34,6 +34,8 @@ struct WritePlan {
   // `ahead_bytes`. Zero: each append prepares what it needs.
   std::uint64_t ahead_bytes_min = 0;
   std::uint64_t ahead_bytes = 0;
+  // The background writes complete pages to the disk before their sync. They are at most medium.
+  bool writes_out = false;
 };
 
 // One thread at a time. Positions count through all segments.
@@ -68,7 +70,11 @@ class WritePolicy {
   WritePlan plan(std::uint64_t end, bool journaled, bool is_reused = false) const noexcept {
     const std::uint64_t overdue = overdue_bytes(end);
     const std::uint64_t expected = std::max(sync_bytes_, overdue);
-    if (journaled || is_rarely_synced(end)) return write_once(expected, 0);
+    if (journaled || is_rarely_synced(end)) {
+      WritePlan steady = write_once(expected, 0);
+      steady.writes_out = true;
+      return steady;
+    }
     if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
       return stream(std::max(4 * overdue, sync_bytes_ / 4));
     if (expected < small_sync_bytes) return is_reused ? reuse(expected) : overwrite(expected);

@@ -81,6 +81,8 @@ class SegmentCursor {
         entry->position % frame_alignment == 0) {
       go_to({entry->position}, entry->offset);
       from_index_ = true;
+      if (after && segment_.is_growing())
+        source_.expect(position_, {after->position}, *segment_.file()->sought);
       if (after) prefetch_between(*entry, *after);
     } else {
       go_to_start();

@@ -74,6 +74,7 @@ struct SegmentFile {
   std::unique_ptr<StorageFile> file{};
   std::unique_ptr<StorageMapping> mapping{};     // null until map() is called
   std::unique_ptr<PopulatedBlocks> populated{};  // of it, if it is for reading
+  std::unique_ptr<PopulatedBlocks> sought{};     // see MappedSource::expect
   std::unique_ptr<BlockSums> block_sums{};       // of it
   SegmentHeader header{};
 
@@ -109,6 +110,7 @@ struct SegmentFile {
       return Error(std::make_error_code(std::errc::io_error),
                    name + ": StorageFile::map returned fewer bytes than requested");
     if (mode == MapMode::read) populated = std::make_unique<PopulatedBlocks>(mapping->size());
+    sought = std::make_unique<PopulatedBlocks>(mapping->size());
     block_sums = std::make_unique<BlockSums>(mapping->size());
     return {};
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -48,21 +49,34 @@ class MemorySource final : public ByteSource {
 // what cannot be read is its error before it is touched.
 class PopulatedBlocks {
  public:
-  static constexpr std::uint64_t block_bytes = 64u << 10;
+  static constexpr std::uint64_t block_bytes = 4u << 10;
 
   explicit PopulatedBlocks(std::uint64_t size)
       : blocks_((size + block_bytes - 1) / block_bytes),
         bits_(std::make_unique<std::atomic<std::uint64_t>[]>((blocks_ + 63) / 64)) {}
 
   std::uint64_t size() const noexcept { return blocks_; }
-  bool has(std::uint64_t block) const noexcept {
-    return (bits_[block / 64].load(std::memory_order_relaxed) >> block % 64 & 1) != 0;
+
+  // The first block in [first, last) that is populated, or that is not; `last` if there is none.
+  std::uint64_t find(std::uint64_t first, std::uint64_t last, bool populated) const noexcept {
+    for (; first < last; first += 64 - first % 64) {
+      const std::uint64_t word = bits_[first / 64].load(std::memory_order_relaxed);
+      if (const std::uint64_t rest = (populated ? word : ~word) >> first % 64; rest != 0)
+        return std::min(last, first + static_cast<std::uint64_t>(std::countr_zero(rest)));
+    }
+    return last;
   }
-  void set(std::uint64_t block) noexcept {
-    bits_[block / 64].fetch_or(std::uint64_t{1} << block % 64, std::memory_order_relaxed);
+
+  void set(std::uint64_t first, std::uint64_t last) noexcept {
+    for (; first < last; first += 64 - first % 64) {
+      const std::uint64_t ones = ~std::uint64_t{0} >> (64 - std::min(last - first, word_bits));
+      bits_[first / 64].fetch_or(ones << first % 64, std::memory_order_relaxed);
+    }
   }
 
  private:
+  static constexpr std::uint64_t word_bits = 64;
+
   std::uint64_t blocks_;
   std::unique_ptr<std::atomic<std::uint64_t>[]> bits_;
 };
@@ -86,7 +100,7 @@ class MappedSource final : public ByteSource {
     mapping_ = &mapping;
     limit_ = limit;
     populated_ = populated;
-    ready_begin_ = ready_end_ = {};
+    walk_begin_ = ready_begin_ = ready_end_ = {};
     failed_ = false;
   }
 
@@ -104,41 +118,74 @@ class MappedSource final : public ByteSource {
   }
   const std::string& name() const noexcept override { return name_; }
 
+  // A seek is about to read [begin, end) of a mapping that is not populated. `seen` remembers for
+  // which blocks that was said.
+  void expect(Position begin, Position end, PopulatedBlocks& seen) noexcept {
+    end = std::min(end, limit_);
+    if (begin >= end || end - begin > seek_bytes_max) return;
+    const Blocks needed = blocks_of(begin, end);
+    if (seen.find(needed.first, needed.last, false) == needed.last) return;
+    mapping_->prefetch(begin, end);
+    seen.set(needed.first, needed.last);
+  }
+
  private:
+  static constexpr std::uint64_t block_bytes = PopulatedBlocks::block_bytes;
+  static constexpr std::uint64_t seek_bytes_min = 12u << 10;  // the frames between index entries
+  static constexpr std::uint64_t seek_bytes_max = 128u << 10;
+  static constexpr std::uint64_t scan_bytes = 1u << 20;
+
+  struct Blocks {
+    std::uint64_t first = 0;
+    std::uint64_t last = 0;
+  };
+
+  Blocks blocks_of(Position begin, Position end) const noexcept {
+    return {begin.value / block_bytes,
+            (std::min(end, limit_).value + block_bytes - 1) / block_bytes};
+  }
+
   // One place that cannot be read must hide nothing around it: once populating has failed, no more
   // than what is needed is populated.
   Result<void> make_ready(Position position, Position end) {
     if (!failed_ && populate_blocks(position, end)) return {};
     failed_ = true;
-    VARVE_TRY(mapping_->populate(position, end));
+    VARVE_TRY(populate_missing(blocks_of(position, end)));
     ready_begin_ = position;
     ready_end_ = end;
     return {};
   }
 
-  // Sequential access is populated a megabyte ahead, random access only as far as it needs.
+  // A walk reads twice as far ahead as it has come, and then a megabyte: it is a scan.
   Result<void> populate_blocks(Position position, Position end) {
-    constexpr std::uint64_t block_bytes = PopulatedBlocks::block_bytes;
-    constexpr std::uint64_t ahead_bytes = 1u << 20;
-    const bool walking = position >= ready_begin_ && position <= ready_end_;
-    const Position wanted = std::min(limit_, walking ? std::max(end, position + ahead_bytes) : end);
-    const std::uint64_t first = position.value / block_bytes;
-    const std::uint64_t last = (wanted.value + block_bytes - 1) / block_bytes;
-    for (std::uint64_t block = first; block < last;) {
-      if (populated_->has(block)) {
-        ++block;
-        continue;
-      }
-      std::uint64_t to = block + 1;
-      while (to < last && !populated_->has(to)) ++to;
-      VARVE_TRY(
-          mapping_->populate({block * block_bytes}, std::min(limit_, Position{to * block_bytes})));
-      // A block that the limit cuts through will have to be looked at again when there is more.
-      for (; block < to; ++block)
-        if ((block + 1) * block_bytes <= limit_.value) populated_->set(block);
+    if (position < ready_begin_ || position > ready_end_) walk_begin_ = position;
+    const std::uint64_t walked = position - std::min(position, walk_begin_);
+    const std::uint64_t ahead =
+        2 * walked > seek_bytes_max ? scan_bytes : std::max(2 * walked, seek_bytes_min);
+    const Position wanted = std::min(limit_, std::max(end, position + ahead));
+    Blocks blocks = blocks_of(position, end);
+    if (wanted - position > seek_bytes_max) {
+      blocks = blocks_of(position, wanted);
+    } else if (populated_->find(blocks.first, blocks.last, false) != blocks.last) {
+      mapping_->prefetch(position, wanted);
+      blocks = blocks_of(position, wanted);
     }
-    ready_begin_ = {first * block_bytes};
-    ready_end_ = std::min(limit_, Position{last * block_bytes});
+    VARVE_TRY(populate_missing(blocks));
+    ready_begin_ = {blocks.first * block_bytes};
+    ready_end_ = std::min(limit_, Position{blocks.last * block_bytes});
+    return {};
+  }
+
+  Result<void> populate_missing(const Blocks& blocks) {
+    std::uint64_t from = populated_->find(blocks.first, blocks.last, false);
+    while (from < blocks.last) {
+      const std::uint64_t to = populated_->find(from, blocks.last, true);
+      VARVE_TRY(
+          mapping_->populate({from * block_bytes}, std::min(limit_, Position{to * block_bytes})));
+      // A block that the limit cuts through will have to be looked at again when there is more.
+      populated_->set(from, std::min(to, limit_.value / block_bytes));
+      from = populated_->find(to, blocks.last, false);
+    }
     return {};
   }
 
@@ -146,6 +193,7 @@ class MappedSource final : public ByteSource {
   Position limit_{};
   PopulatedBlocks* populated_ = nullptr;
   std::string name_;
+  Position walk_begin_{};  // where the last seek went
   Position ready_begin_{};
   Position ready_end_{};
   bool failed_ = false;
