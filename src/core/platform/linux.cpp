@@ -204,6 +204,15 @@ int sync_data(int fd) noexcept { return ::fdatasync(fd); }
 int sync_directory(int fd) noexcept { return ::fsync(fd); }
 int sync_file_system(int fd) noexcept { return ::syncfs(fd); }
 
+int file_type(int fd) noexcept {
+#ifdef STATX_TYPE
+  struct statx some {};
+  if (::statx(fd, "", AT_EMPTY_PATH, STATX_TYPE, &some) == 0) return some.stx_mode & S_IFMT;
+#endif
+  struct stat status {};
+  return ::fstat(fd, &status) == 0 ? static_cast<int>(status.st_mode & S_IFMT) : -1;
+}
+
 int allocate(int fd, off_t size) noexcept { return ::fallocate(fd, 0, 0, size); }
 
 int punch_hole(int fd, off_t begin, off_t size) noexcept {

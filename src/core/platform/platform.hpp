@@ -75,6 +75,10 @@ int punch_hole(int fd, off_t begin, off_t size) noexcept;
 int take_lease(int fd) noexcept;
 void release_lease(int fd) noexcept;
 
+// The S_IFMT bits of the file's mode, or -1. Unlike fstat(2) it does not ask for the file's times,
+// after which Linux would store a new time with the next write, and its sync would take longer.
+int file_type(int fd) noexcept;
+
 // Hints, which may do nothing. For drop_cache(), a size of zero means the rest of the file.
 int write_back(int fd, off_t begin, off_t size) noexcept;
 int drop_cache(int fd, off_t begin, off_t size) noexcept;

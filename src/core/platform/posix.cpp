@@ -153,6 +153,11 @@ int sync_directory(int fd) noexcept { return full_sync(fd); }
 int sync_file_system(int /*fd*/) noexcept { return fail_with(ENOSYS); }
 
 // macOS has no posix_fallocate. The caller writes zeros instead.
+int file_type(int fd) noexcept {
+  struct stat status {};
+  return ::fstat(fd, &status) == 0 ? static_cast<int>(status.st_mode & S_IFMT) : -1;
+}
+
 int allocate(int /*fd*/, off_t /*size*/) noexcept { return fail_with(ENOSYS); }
 
 int punch_hole(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept {

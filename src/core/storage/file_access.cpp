@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "platform/platform.hpp"
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
@@ -15,10 +16,10 @@ constexpr mode_t permission_bits = 07777;
 
 // O_NONBLOCK kept the open from waiting on a FIFO. Regular files do not need it.
 Result<Descriptor> only_regular(Descriptor fd, const std::string& path) {
-  const auto status = status_of(fd, path);
-  if (!status) return status.error();
-  if (S_ISDIR(status->st_mode)) return system_error(EISDIR, path + ": open");
-  if (!S_ISREG(status->st_mode)) return system_error(ENOTSUP, path + ": open: not a regular file");
+  const int type = platform::file_type(fd.get());
+  if (type < 0) return failure(path, "stat");
+  if (type == S_IFDIR) return system_error(EISDIR, path + ": open");
+  if (type != S_IFREG) return system_error(ENOTSUP, path + ": open: not a regular file");
   if (::fcntl(fd.get(), F_SETFL, 0) != 0) return failure(path, "open");
   return fd;
 }
