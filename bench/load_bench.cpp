@@ -131,19 +131,30 @@ void sustain(Sample& sample, const Load& load, const std::string& broker, std::i
   settle();
 }
 
+RecordBatch batch_of(std::uint64_t records) {
+  const Payload payload(1000);
+  RecordBatch batch;
+  for (std::uint64_t i = 0; i < records; ++i) batch.add(payload(i));
+  return batch;
+}
+
 // Fills each partition of one broker to its retention, and a different part of one more segment.
 // They would otherwise all roll at the same moment.
-Offsets fill(const Topic& topic, const LeaderOffsets::value_type& leader, const RecordBatch& batch,
-             std::size_t segment_bytes, std::size_t retention_bytes) {
-  const auto& [port, begins] = leader;
-  const std::size_t batch_bytes = batch.encode().size();
-  Offsets ends;
-  for (const auto& [partition, begin] : begins) {
-    const std::size_t batches =
-        (retention_bytes + segment_bytes + segment_bytes * ends.size() / begins.size()) /
-        batch_bytes;
-    LeaderLoad(port, topic.name(), {{partition, begin}}, batch, 1, false).produce(batches, 0);
-    ends[partition] = begin + static_cast<std::int64_t>(batches) * batch.count();
+Offsets fill(const Topic& topic, const LeaderOffsets::value_type& leader, std::size_t segment_bytes,
+             std::size_t retention_bytes) {
+  Offsets ends = leader.second;
+  std::size_t filled = 0;
+  for (auto& [partition, end] : ends) {
+    std::size_t bytes = retention_bytes + segment_bytes * filled++ / ends.size();
+    for (const RecordBatch& batch : {batch_of(256), batch_of(16)}) {
+      const std::size_t batch_bytes = batch.encode().size();
+      const std::size_t batches = bytes / batch_bytes;
+      if (batches == 0) continue;
+      LeaderLoad(leader.first, topic.name(), {{partition, end}}, batch, 1, false)
+          .produce(batches, 0);
+      end += static_cast<std::int64_t>(batches) * batch.count();
+      bytes -= batches * batch_bytes;
+    }
   }
   return ends;
 }
@@ -152,19 +163,15 @@ Offsets fill(const Topic& topic, const LeaderOffsets::value_type& leader, const 
 // full speed.
 void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   if (quick()) partitions = (partitions + 9) / 10;
-  const std::size_t segment_bytes = partitions == 1 ? 64u << 20 : 4u << 20;
-  const std::size_t retention_bytes = partitions == 1 ? kept_bytes() : segment_bytes;
+  const std::size_t retention_bytes = partitions == 1 ? kept_bytes() : kept_bytes() / 8;
+  const std::size_t segment_bytes = retention_bytes / 4;
   const Topic topic(from_environment("VARVE_BENCH_BROKER"), partitions, 1,
                     "load-" + std::to_string(clock_ns()),
                     {{"segment.bytes", std::to_string(segment_bytes)},
                      {"retention.bytes", std::to_string(retention_bytes)}});
-  const Payload payload(1000);
-  RecordBatch batch;
-  for (std::uint64_t i = 0; i < 256; ++i) batch.add(payload(i));
   const LeaderOffsets::value_type leader = *prepare(topic).begin();
-  const Offsets ends = fill(topic, leader, batch, segment_bytes, retention_bytes);
-  batch = {};
-  for (std::uint64_t i = 0; i < 16; ++i) batch.add(payload(i));
+  const Offsets ends = fill(topic, leader, segment_bytes, retention_bytes);
+  const RecordBatch batch = batch_of(16);
   const double round_bytes = static_cast<double>(batch.encode().size()) * partitions;
   LeaderLoad load(leader.first, topic.name(), ends, batch, bytes_per_s > 0 ? 1 : 20, false);
   settle();
@@ -173,7 +180,7 @@ void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   const double seconds = bytes_per_s > 0 ? steady_seconds() : 0;
   const double rounds = std::ceil((seconds > 0 ? seconds * bytes_per_s : 200e6) / round_bytes);
   RawClient client(leader.first, topic.name());
-  const std::int64_t start = client.start_offset(0);
+  const std::int64_t start = client.start_offset(partitions - 1);
   std::vector<double> latencies;
   double bytes = 0;
   const Stopwatch watch;
@@ -184,7 +191,7 @@ void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   } while (seconds == 0 && watch.seconds() < steady_seconds());
   sample.set("acknowledged_bytes_per_s", bytes / watch.seconds());
   set_percentiles(sample, latencies);
-  require(quick() || client.start_offset(0) > start, "nothing was deleted");
+  require(quick() || client.start_offset(partitions - 1) > start, "nothing was deleted");
   topic.remove();
   settle();
 }
