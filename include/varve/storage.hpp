@@ -279,6 +279,10 @@ class StorageBackend {
   virtual Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) {
     return detail::lock_reader_in_process(this, name);
   }
+
+  // The free space of the whole disk, for a storage whose available_bytes() is only this log's share.
+  // While there is plenty, dropped segments are reused or freed in steps instead of at once.
+  virtual std::optional<std::uint64_t> unused_bytes() const noexcept { return available_bytes(); }
 };
 
 }  // namespace varve::inline v0

@@ -166,7 +166,7 @@ class FileMapping final : public StorageMapping {
   MapMode mode_;
   std::string path_;
   std::shared_ptr<const Directory> directory_;  // null for a read-only mapping
-  std::atomic<std::size_t> read_ahead_end_;  // of a mapping to write: where MADV_RANDOM begins
+  std::atomic<std::size_t> read_ahead_end_;     // of a mapping to write: where MADV_RANDOM begins
 };
 
 }  // namespace

@@ -83,11 +83,18 @@ class MeteredStorage final : public ForwardingStorage {
   }
 
   std::optional<std::uint64_t> available_bytes() const noexcept override {
-    const auto allowed = static_cast<std::uint64_t>(std::max<std::int64_t>(meter_->available(), 0));
-    return std::min(allowed, storage_->available_bytes().value_or(allowed));
+    return within_disk(meter_->available());
+  }
+  std::optional<std::uint64_t> unused_bytes() const noexcept override {
+    return within_disk(meter_->unused());
   }
 
  private:
+  std::uint64_t within_disk(std::int64_t bytes) const noexcept {
+    const auto allowed = static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 0));
+    return std::min(allowed, storage_->available_bytes().value_or(allowed));
+  }
+
   const std::shared_ptr<StorageBackend> storage_;
   const std::shared_ptr<SpaceMeter> meter_;
 };

@@ -17,6 +17,8 @@ class SpaceMeter {
   virtual Result<void> grow(std::int64_t growth, std::int64_t size) = 0;
   // For StorageBackend::available_bytes, by which a log sizes its files.
   virtual std::int64_t available() noexcept = 0;
+  // For StorageBackend::unused_bytes.
+  virtual std::int64_t unused() noexcept { return available(); }
 };
 
 // Only segments are metered. Manifests, indexes and replica state are small, and deleting records

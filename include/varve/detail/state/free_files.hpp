@@ -138,7 +138,7 @@ class FreeFiles {
   bool is_forced() const noexcept { return options_.reuse_segments.value_or(false); }
   bool has_room(std::uint64_t bytes) const noexcept;
   bool has_disk_room(std::uint64_t bytes) const noexcept {
-    const auto available = storage_.available_bytes();
+    const auto available = storage_.unused_bytes();
     return !available || *available >= 4 * bytes + (is_forced() ? 0 : ample_bytes);
   }
 
