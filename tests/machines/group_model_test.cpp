@@ -334,12 +334,20 @@ class Model {
         });
   }
 
-  // A failed request may still take effect in a crash, unless its transaction has ended.
+  // A failed request may still take effect in a crash, unless its transaction has ended or a rewind
+  // has passed its offset.
   void keep_doubtful_requests() {
     // The reference would take such a request for a later one than the commits that it overlapped.
     const bool has_overlapped = std::ranges::any_of(requests_, [](const Request& one) {
       return one.change.kind == Kind::commit_pending && one.change.is_acknowledged;
     });
+    for (const Request& later : requests_) {
+      if (later.change.kind != Kind::rewind || !later.change.is_acknowledged) continue;
+      std::erase_if(doubtful_, [&](const Request& one) {
+        return one.partition == later.partition && one.change.kind == Kind::commit &&
+               one.change.offset > later.change.offset;
+      });
+    }
     doubtful_.splice(doubtful_.end(), requests_);
     std::erase_if(doubtful_, [&](const Request& one) {
       const OffsetChange& change = one.change;

@@ -70,6 +70,21 @@ TEST_CASE("offsets: a shortened log takes no records while its groups cannot be 
   CHECK(rig.committed("g").offset == 2);
 }
 
+TEST_CASE("offsets: a commit that has failed does not return after a rewind") {
+  Rig rig([](BrokerOptions& options) { options.journal_bytes = 0; });
+  rig.create();
+  rig.produce(batch_of(Strings(5, "old")));
+  const bool has_offset = GENERATE(true, false);
+  REQUIRE(rig.commit({has_offset ? "g" : "other"}, 2) == Errc::none);
+  rig.volume->folder("_groups")->inject({.ops = {StorageOp::sync}, .times = 1'000'000});
+  REQUIRE(rig.commit({"g"}, 5) == Errc::coordinator_not_available);
+  rig.volume->clear_faults();
+  REQUIRE(rig.ask(RewindOffsets{{"t", 0}, rig.service().catalog().topic("t")->id, 2}) ==
+          Errc::none);
+  rig.restart();
+  CHECK(rig.committed("g").offset == (has_offset ? 2 : -1));
+}
+
 TEST_CASE("offsets: one in an open transaction is rewound too") {
   Rig rig;
   rig.create();

@@ -194,8 +194,8 @@ void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status
   auto apply = [this, entry, growth, done = std::move(done)](Status status) {
     {
       const std::lock_guard lock(mutex_);
-      for (auto& [key, value] : entry->second.offsets.end_write())
-        if (status.ok()) apply_offset(entry->second, key, std::move(value));
+      for (auto& [key, value] : entry->second.offsets.end_write(status.ok()))
+        apply_offset(entry->second, key, std::move(value));
       entry->second.reserved_bytes -= growth;
       update_charge(entry);
     }
@@ -388,6 +388,10 @@ bool GroupCoordinator::erase(Iterator entry, Deferred& after) {
   if (!state.group.is_unused() || !state.offsets.empty() || state.offsets.is_writing() ||
       state.membership_writes != 0 || !state.failed_members.empty())
     return false;
+  if (state.offsets.has_failed_write()) {  // a rewind must know of it until it is undone
+    write(entry, {{membership_key(entry->first)}}, nullptr, after);
+    return false;
+  }
   if (state.timer) context_.executor.cancel(*state.timer);
   if (std::string key = membership_key(entry->first); table_.get(key)) {
     table_.enqueue({{std::move(key)}}, nullptr);

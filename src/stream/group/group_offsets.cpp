@@ -104,7 +104,7 @@ std::uint64_t GroupOffsets::growth(const CommitOffsets& request) const {
 }
 
 void GroupOffsets::begin_write(const Store::Changes& changes) {
-  std::vector<Change>& write = writes_.emplace_back();
+  std::vector<Change>& write = writes_.emplace_back(Write{{}, changes.empty()}).offsets;
   for (const KeyValue& change : changes) {
     auto key = GroupKey::decode(change.key);
     if (!key || !key->is_offset()) continue;
@@ -113,10 +113,19 @@ void GroupOffsets::begin_write(const Store::Changes& changes) {
   }
 }
 
-std::vector<GroupOffsets::Change> GroupOffsets::end_write() {
-  std::vector<Change> write = std::move(writes_.front());
+std::vector<GroupOffsets::Change> GroupOffsets::end_write(bool has_succeeded) {
+  Write write = std::move(writes_.front());
   writes_.pop_front();
-  return write;
+  if (has_succeeded) {
+    if (!write.is_barrier) failed_.clear();
+    return std::move(write.offsets);
+  }
+  for (const auto& [key, value] : write.offsets) {
+    if (!value) continue;
+    std::int64_t& greatest = failed_[{key.partition, value->topic_id}];
+    greatest = std::max(greatest, value->offset);
+  }
+  return {};
 }
 
 bool GroupOffsets::has_pending(const TopicPartition& partition) const {
@@ -163,8 +172,8 @@ bool GroupOffsets::can_complete(std::int64_t producer_id) const {
            (key.producer_id == producer_id ||
             (own != pending_.end() && own->second.contains(key.partition)));
   };
-  return std::none_of(writes_.begin(), writes_.end(), [&](const std::vector<Change>& write) {
-    return std::any_of(write.begin(), write.end(), matters);
+  return std::none_of(writes_.begin(), writes_.end(), [&](const Write& write) {
+    return std::any_of(write.offsets.begin(), write.offsets.end(), matters);
   });
 }
 
@@ -205,12 +214,19 @@ Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffset
     if (const auto found = offsets.find(partition); found != offsets.end())
       add({GroupKey::Kind::pending_offset, group, partition, producer_id}, found->second);
   }
-  for (const std::vector<Change>& write : writes_)
-    for (const auto& [key, value] : write)
+  for (const Write& write : writes_)
+    for (const auto& [key, value] : write.offsets)
       if (key.partition == partition) add(key, value);
+  // Repeating the current value undoes a failed commit that has reached the disk.
+  if (const auto failed = failed_.find({partition, request.topic_id});
+      failed != failed_.end() && failed->second > request.end) {
+    const auto found = committed_.find(partition);
+    latest.emplace(GroupKey{GroupKey::Kind::offset, group, partition}.encode(),
+                   found != committed_.end() ? std::optional(found->second) : std::nullopt);
+  }
   if (latest.empty()) return {};
-  for (const std::vector<Change>& write : writes_)
-    for (const auto& [key, value] : write)
+  for (const Write& write : writes_)
+    for (const auto& [key, value] : write.offsets)
       if (key.partition == partition) latest[key.encode()] = value;
 
   Store::Changes changes;

@@ -59,10 +59,12 @@ class VARVE_EXPORT GroupOffsets {
 
   void apply(const GroupKey& key, std::optional<StoredOffset> value);
 
-  // Writes end in the order in which they began. end_write() returns the changes of offsets.
+  // Writes end in the order in which they began. end_write() returns the changes to apply.
   void begin_write(const Store::Changes& changes);
-  std::vector<Change> end_write();
+  std::vector<Change> end_write(bool has_succeeded);
   bool is_writing() const { return !writes_.empty(); }
+  // Whether a restart may find an offset whose write has failed. Any later write prevents that.
+  bool has_failed_write() const { return !failed_.empty(); }
 
   bool empty() const { return committed_.empty() && pending_.empty(); }
   const std::map<TopicPartition, StoredOffset>& committed() const { return committed_; }
@@ -85,7 +87,8 @@ class VARVE_EXPORT GroupOffsets {
   Store::Changes complete(const std::string& group, std::int64_t producer_id, bool commit) const;
   // The changes that delete the committed offsets that `filter` selects.
   Store::Changes erase(const std::string& group, const Filter& filter) const;
-  // The changes that leave no offset beyond the request's end, also after the writes in progress.
+  // The changes that leave no offset beyond the request's end, also after the writes in progress
+  // and a restart.
   Store::Changes rewind(const std::string& group, const RewindOffsets& request) const;
   // Deletes a topic's offsets at once, and returns the changes that make that durable.
   Store::Changes drop_topic(const std::string& group, const Uuid& topic_id);
@@ -93,11 +96,18 @@ class VARVE_EXPORT GroupOffsets {
  private:
   using Offsets = std::map<TopicPartition, StoredOffset>;
 
+  struct Write {
+    std::vector<Change> offsets{};
+    bool is_barrier = false;
+  };
+
   void remove(Offsets& offsets, Offsets::iterator offset);
 
   Offsets committed_;
   std::map<std::int64_t, Offsets> pending_;  // by producer id
-  std::list<std::vector<Change>> writes_;
+  std::list<Write> writes_;
+  // By partition and topic id: the greatest offset of the failed writes since the last success.
+  std::map<std::pair<TopicPartition, Uuid>, std::int64_t> failed_;
   std::uint64_t count_ = 0;
   std::uint64_t bytes_ = 0;
 };
