@@ -1,6 +1,8 @@
 #include "cluster/planning/common_level.hpp"
 #include "cluster/unfinished_upgrade.hpp"
 #include "stream/health/diagnosis.hpp"
+#include "varve/cluster/restore.hpp"
+#include "varve/stream/backup.hpp"
 #include "varve/version.hpp"
 
 namespace varve::cluster {
@@ -67,6 +69,59 @@ TEST_CASE("upgrade: one node holds the level until the operator raises it", "[up
   for (const std::int32_t id : {1, 2, 3, 4})
     upgrades += nodes.node(id).events->count("cluster_upgraded");
   CHECK(upgrades == 1);
+}
+
+TEST_CASE("upgrade: a new cluster is not held by a node that has missed its founding",
+          "[upgrade]") {
+  TestCluster nodes;
+  for (const std::int32_t id : {1, 2, 3}) {
+    nodes.node(id).options.auto_upgrade = false;
+    nodes.open(id);
+  }
+  // The node with the lowest address chooses the founders.
+  const auto address = [&](std::int32_t id) { return nodes.node(id).options.listen; };
+  const std::int32_t absent = address(1) < address(2) ? 2 : 1;
+  REQUIRE(comes_true([&] {
+    return std::ranges::any_of(Ids{1, 2, 3},
+                               [&](std::int32_t id) { return status(nodes[id]).id >= 0; });
+  }));
+  nodes.stop(absent);
+  nodes.start({3 - absent, 3});
+  nodes.start();
+  CHECK(comes_true([&] { return level_in_use(nodes) == stream::protocol_level_latest; }));
+}
+
+TEST_CASE("upgrade: an imported broker is a new cluster", "[upgrade]") {
+  TestCluster nodes(1);
+  TestCluster::Node& only = nodes.node(1);
+  stream::Broker::open(only.directory).value().close().value();
+  only.options.auto_upgrade = false;
+  import_broker(only.directory, only.options).value();
+  nodes.start();
+  CHECK(comes_true([&] { return level_in_use(nodes) == stream::protocol_level_latest; }));
+}
+
+TEST_CASE("upgrade: a backup is restored at its level", "[upgrade]") {
+  const test::TempDir root;
+  {
+    TestCluster nodes;
+    hold_upgrade(nodes, 2);
+    const auto channel = [&](const std::string& request) {
+      return stream::answer_backup(nodes[1], request);
+    };
+    stream::backup_through(channel, root.path() / "backup").value();
+  }
+  TestCluster restored(1);
+  TestCluster::Node& only = restored.node(1);
+  restore_cluster(root.path() / "backup", only.directory, only.options).value();
+  only.options.auto_upgrade = false;
+  restored.start();
+  CHECK(comes_true([&] { return reports_held_upgrade(restored, 1); }));
+  CHECK(level_in_use(restored) == previous_level);
+  restored.stop(1);
+  only.options.auto_upgrade = true;
+  restored.start();
+  CHECK(comes_true([&] { return level_in_use(restored) == stream::protocol_level_latest; }));
 }
 
 TEST_CASE("upgrade: the level rises once no node holds it", "[upgrade]") {

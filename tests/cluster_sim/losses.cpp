@@ -227,7 +227,7 @@ bool restore(Scene& scene) {
   ++world.era;  // for the clients that have begun meanwhile
   world.topics = copy->topics;
   world.queue.drop_promises();
-  world.upgrade.see_restore(copy->kind == Copy::Kind::backup);
+  world.upgrade.see_restore();
   world.repairs.has_lost_disk = world.repairs.is_restoring = true;
   world.has_disk_copy = false;
   if (!copy->has_archived_records) note_restored_archive(world);

@@ -61,11 +61,6 @@ bool Upgrade::request(Time delay) {
   return is_used_;
 }
 
-void Upgrade::see_restore(bool is_backup) {
-  is_confirmed_ = false;
-  may_have_risen_ = may_have_risen_ || is_backup;
-}
-
 void Upgrade::try_to_finish() {
   world_.operate([this](stream::Broker& broker) -> Result<void> {
     const bool could_have_risen = std::exchange(may_have_risen_, true);

@@ -18,8 +18,8 @@ class Upgrade {
   void hold();
   // After `delay`, an operator repeats Admin::finish_upgrade() until it succeeds.
   bool request(Time delay);
-  // A copy has the level of its time, and a backup is restored at the latest.
-  void see_restore(bool is_backup);
+  // A copy or a backup has the level of its time.
+  void see_restore() { is_confirmed_ = false; }
 
   bool may_be_held() const { return is_used_ && !is_confirmed_; }
   // While there is no fault: how the node differs from what the operator knows, or an empty text.

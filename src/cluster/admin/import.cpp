@@ -3,10 +3,12 @@
 // steps after that can be repeated.
 #include "varve/raft/import.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "cluster/admin/stopped_directory.hpp"
 #include "cluster/metadata/backup_metadata.hpp"
+#include "cluster/metadata/record_format.hpp"
 #include "cluster/node/replicas/replica_files.hpp"
 #include "cluster/node/start/startup.hpp"
 #include "cluster/planning/planner.hpp"
@@ -38,6 +40,16 @@ Result<void> move_folder(const fs::path& from, const fs::path& to) {
 
 enum class ImportedReplicas : std::uint8_t { one, as_saved };
 
+// The level of the cluster that was backed up. Without one, the data may need the latest.
+LevelRecord restored_level(const stream::Table& metadata) {
+  LevelRecord saved;
+  if (!decode_record(metadata.get(stream::saved_level_key).value_or(""), saved))
+    return {stream::protocol_level_latest};
+  // From the first election on, leader epochs must pass those that the lost cluster has used.
+  return {std::clamp(saved.level, static_cast<std::uint32_t>(stream::Feature::clock_epochs),
+                     stream::protocol_level_latest)};
+}
+
 class Staging {
  public:
   Staging(fs::path directory, stream::Context& source, stream::Context& staged, Identity identity,
@@ -63,9 +75,8 @@ class Staging {
                    .changes;
     for (const std::string_view prefix : {stream::value_prefix, std::string_view("tier/")})
       for (KeyValue& entry : metadata.scan(prefix)) changes_.push_back(std::move(entry));
-    // From the first election on, leader epochs must pass those that the lost cluster has used.
-    if (wanted_ == ImportedReplicas::as_saved)
-      changes_.push_back(put(LevelRecord{stream::protocol_level_latest}));
+    changes_.push_back(wanted_ == ImportedReplicas::as_saved ? put(restored_level(metadata))
+                                                             : new_cluster_entry());
     // Before any node has joined, because those do not know of the restore.
     if (wanted_ == ImportedReplicas::as_saved)
       changes_.push_back({stream::restore_token_key(), stream::new_restore_token(source_)});

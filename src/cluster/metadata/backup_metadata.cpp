@@ -48,6 +48,7 @@ Result<std::vector<KeyValue>> backup_metadata(const Metadata& metadata, std::vec
   });
   table.push_back(
       {"cluster", stream::WireWriter::versioned().uuid(cluster_id_from(cluster_id)).take()});
+  table.push_back({std::string(stream::saved_level_key), put(LevelRecord{metadata.level()}).value});
   for (const TopicRecord* topic : metadata.topics()) add_backup_topic(metadata, *topic, table);
   return table;
 }

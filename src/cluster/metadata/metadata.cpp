@@ -95,6 +95,8 @@ KeyValue put(const ClusterRecord& cluster) {
 }
 KeyValue put(const LevelRecord& level) { return {std::string(level_key), encode_record(level)}; }
 
+KeyValue new_cluster_entry() { return {"new-cluster", encode_record()}; }
+
 KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
 KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }
 KeyValue put(const GroupId& group, const Assignment& assignment) {

@@ -82,6 +82,8 @@ VARVE_EXPORT KeyValue put(const LevelRecord& level);
 VARVE_EXPORT KeyValue put(const NodeRecord& node);
 VARVE_EXPORT KeyValue put(const TopicRecord& topic);
 VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
+// In a new cluster whose nodes have not all reported their release. No node can hold its first level.
+VARVE_EXPORT KeyValue new_cluster_entry();
 KeyValue erase(const NodeRecord& node);
 Changes erase(const TopicRecord& topic);  // with its assignments
 

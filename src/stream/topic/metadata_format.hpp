@@ -13,6 +13,8 @@ namespace varve::inline v0::stream {
 inline constexpr std::string_view topic_prefix = "topic/";
 inline constexpr std::string_view deleted_prefix = "deleted/";  // until the topic's files are gone
 inline constexpr std::string_view value_prefix = "value/";
+// Only in the backup of a cluster: the protocol level that it used.
+inline constexpr std::string_view saved_level_key = "protocol_level";
 
 VARVE_EXPORT std::string topic_key(const TopicMetadata& topic);
 VARVE_EXPORT std::string encode_topic(const TopicMetadata& topic);

@@ -61,7 +61,9 @@ void Controller::execute(const std::string& from, message::Execute request,
                          Done<Response<Outcome>> done) {
   if (!leadership_) return done({not_controller()});
   const auto job = std::make_shared<Job>(Job{from, std::move(request), std::move(done)});
-  job->request.command.holds<command::Register>() ? verify_release(job) : enqueue(job);
+  if (!job->request.command.holds<command::Register>()) return enqueue(job);
+  if (is_new_cluster()) survey_.start();  // this node may be the one that has not replied
+  verify_release(job);
 }
 
 void Controller::verify_release(const JobPtr& job) {
@@ -168,10 +170,18 @@ bool Controller::found() {
     return false;
   }
   Plan plan = planner().found(core_.identity.founders);
-  if (const auto common = survey_.take(); common && common->level > stream::protocol_level_first)
-    plan.changes.push_back(put(LevelRecord{common->level}));
+  const std::uint32_t level = survey_.take().value_or(CommonLevel{0}).level;
+  if (level == 0) plan.changes.push_back(new_cluster_entry());
+  if (level > stream::protocol_level_first) plan.changes.push_back(put(LevelRecord{level}));
   write(std::move(plan), nullptr);
   return false;
+}
+
+// An earlier release leaves the entry in place when it raises the level.
+bool Controller::is_new_cluster() const {
+  if (core_.metadata->level() != stream::protocol_level_first) return false;
+  const auto table = replica_.table();
+  return table && table->get(new_cluster_entry().key);
 }
 
 // Returns true if it has begun to write the plan of a declared restore, which precedes all else.
@@ -194,8 +204,13 @@ bool Controller::raise_level() {
     start(*job);
     return true;
   }
-  if (common->is_held || common->level <= core_.metadata->level()) return false;
-  write(Planner::raise_level(common->level), nullptr);
+  const bool is_new = common->level != 0 && is_new_cluster();
+  Plan plan;
+  if (common->level > core_.metadata->level() && (is_new || !common->is_held))
+    plan = Planner::raise_level(common->level);
+  if (is_new) plan.changes.push_back({new_cluster_entry().key});
+  if (plan.changes.empty()) return false;
+  write(std::move(plan), nullptr);
   return true;
 }
 

@@ -56,6 +56,7 @@ class Controller {
   void pump();
   bool found();
   bool restore();
+  bool is_new_cluster() const;
   bool raise_level();
   bool awaits_survey() const;
   bool raise_level_min();
