@@ -241,10 +241,13 @@ Result<void> share(World& world, Broker& broker, int node) {
   // With more, next() may return a record whose lock has long ended.
   VARVE_TRY_ASSIGN(auto consumer, broker.share_consumer(topic_names(world),
                                                         {.group = "workers", .records_max = 1}));
+  JobLocks locks(world, node);
   std::vector<HeldRecord> slow;  // they leave gaps between finished ones
   const auto finish_slow_ones = [&]() -> Result<void> {
-    for (const HeldRecord& held : std::exchange(slow, {}))
+    for (const HeldRecord& held : std::exchange(slow, {})) {
+      locks.give_up(held.id);
       VARVE_TRY(accept_or_release(world, consumer, held));
+    }
     return {};
   };
   for (;;) {
@@ -258,12 +261,14 @@ Result<void> share(World& world, Broker& broker, int node) {
     const RecordId id = see(world.ledger, *message);
     world.diagnoses.see_job();
     world.ledger.see_in_share_group(id, node, asked_at);
+    locks.take(id, asked_at);
     if (message->delivery_count >= 5) world.ledger.allow_finish(id);  // the default limit
     if (!world.features.queues && dice().one_in(6)) {
       slow.push_back({message->location(), id, node});
       if (slow.size() > 3) VARVE_TRY(finish_slow_ones());
       continue;
     }
+    locks.give_up(id);
     VARVE_TRY(world.features.queues
                   ? world.queue.work_on(world.ledger, consumer, *message, id)
                   : accept_or_release(world, consumer, {message->location(), id, node}));

@@ -87,6 +87,27 @@ void QueueLedger::drop_promises() {
   for (auto& [id, job] : jobs_) job = {.may_be_rejected = job.may_be_rejected};
 }
 
+// A killed consumer's locks stay until they end.
+JobLocks::~JobLocks() {
+  std::erase_if(world_.queue.locks_, [this](const auto& one) { return one.second.node == node_; });
+}
+
+void JobLocks::take(RecordId id, Time asked_at) {
+  constexpr Time lock_duration = 30s;
+  auto& lock = world_.queue.locks_[id];
+  if (scheduler().now() < lock.until && !world_.ledger.may_be_lost(id) &&
+      !world_.repairs.may_lack_replicas())
+    violate("a locked record is not delivered again", world_.ledger.describe(id));
+  // The consumers of a single node lose their locks with it.
+  lock = {node_, world_.node(node_).membership ? asked_at + lock_duration : Time()};
+}
+
+void JobLocks::give_up(RecordId id) {
+  auto& locks = world_.queue.locks_;
+  if (const auto found = locks.find(id); found != locks.end() && found->second.node == node_)
+    locks.erase(found);
+}
+
 void notice_full_queue(stream::Broker& broker) {
   for (const stream::Finding& one : broker.service()->direct().own_findings())
     if (one.check == "queue-full") count("client.queue_full");

@@ -33,6 +33,12 @@ class QueueLedger {
   void distrust_clocks() { trusts_clocks_ = false; }
 
  private:
+  friend class JobLocks;
+
+  struct Lock {
+    int node = 0;
+    Time until{};
+  };
   struct Job {
     std::string origin{};  // topic, partition and offset
     bool is_owed = false;
@@ -44,9 +50,27 @@ class QueueLedger {
   };
 
   std::map<RecordId, Job> jobs_;
+  std::map<RecordId, Lock> locks_;
   bool trusts_clocks_ = true;
   Freeze freeze_{};
   Time frozen_until_{};
+};
+
+// The records that one share consumer has locked. No other may get them, also after a fail-over.
+// Destroy it before the consumer, which releases them.
+class JobLocks {
+ public:
+  JobLocks(World& world, int node) : world_(world), node_(node) {}
+  JobLocks(const JobLocks&) = delete;
+  JobLocks& operator=(const JobLocks&) = delete;
+  ~JobLocks();
+
+  void take(RecordId id, Time asked_at);
+  void give_up(RecordId id);  // before its verdict is sent
+
+ private:
+  World& world_;
+  const int node_;
 };
 
 // Counts the situation, if this node coordinates.

@@ -71,8 +71,12 @@ inline void check_retry_recovery(ServiceCalls& rig, const std::function<void()>&
   }
   interrupt();
   const ShareWorker b(rig, "kept", "b");
-  CHECK(b.take() == "2-3x2");
-  CHECK(b.say(ShareVerdict::accept, 2, 3) == Errc::none);
+  if (rig.service().catalog().cluster()) {
+    CHECK(ShareWorker(rig, "kept").say(ShareVerdict::accept, 2, 3) == Errc::none);
+  } else {
+    CHECK(b.take() == "2-3x2");
+    CHECK(b.say(ShareVerdict::accept, 2, 3) == Errc::none);
+  }
   REQUIRE(comes_true([&] { return b.finds_nothing() && b.progress().start == 1; }));
   CHECK(dead_letters_in(rig, "kept.dead").at(0) == "null|kept|0|0|kept|1|rejected");
 }

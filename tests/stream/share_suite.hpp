@@ -18,15 +18,17 @@ inline Errc configure_group(ServiceCalls& rig, const std::string& group,
   return status.code;
 }
 
-// A member that reads partition 0. It holds no records once its broker has closed.
+// A member that reads partition 0. Its locks outlast the coordinator of a cluster, and a single node
+// only with `outlasts_node`.
 struct ShareWorker {
-  ShareWorker(ServiceCalls& at, const std::string& name, const std::string& member = "a")
+  ShareWorker(ServiceCalls& at, const std::string& name, const std::string& member = "a",
+              bool outlasts_node = false)
       : rig(at),
         beat{name, member, ShareHeartbeat::join, Strings{name}, 10min},
         id{rig.service().catalog().topic(name)->id, 0},
         session(std::make_shared<ShareSession>(
             rig.service(), rig.service(), name, member,
-            GroupSettings{.start = ListOffset::earliest, .lock_duration = 10min})) {
+            GroupSettings{.start = ListOffset::earliest, .lock_duration = 10min}, outlasts_node)) {
     REQUIRE(comes_true([&] {
       const auto assigned = rig.ask(beat).assignment;
       return assigned && assigned->size() == 1 && assigned->front().id == id.topic;
@@ -119,7 +121,17 @@ inline void check_share_recovery(ServiceCalls& rig, const std::function<void()>&
     CHECK(a.take(1) == "0-1x2");
   }
   interrupt();
-  CHECK(ShareWorker(rig, "recovery", "b").take() == "0-1x3 3-5x2 5-6x1");
+  const ShareWorker b(rig, "recovery", "b");
+  if (!rig.service().catalog().cluster()) {
+    CHECK(b.take() == "0-1x3 3-5x2 5-6x1");
+    return;
+  }
+  CHECK(b.take() == "5-6x1");
+  CHECK(b.say(ShareVerdict::accept, 3, 4) == Errc::invalid_record_state);
+  const ShareWorker a(rig, "recovery");
+  CHECK(a.say(ShareVerdict::release, 0, 1) == Errc::none);
+  CHECK(a.say(ShareVerdict::release, 3, 5) == Errc::none);
+  CHECK(b.take() == "0-1x3 3-5x2");
 }
 
 // The topic "t" must exist and be empty.

@@ -58,6 +58,12 @@ void take_job(Call& call, const WorkSession& session, const stream::ShareAssignm
   auto respond = call.then<TakenJob>([&call, &response, session](TakenJob taken) {
     set_status(response, std::move(taken.status));
     response.job = std::move(taken.job);
+    if (response.job) {
+      const stream::GroupSettings settings = session->settings();
+      const std::string& letters = settings.dead_letter_topic;
+      response.job->deliveries_max = static_cast<std::int32_t>(settings.deliveries_max);
+      response.job->has_dead_letters = !letters.empty() && letters != response.job->topic;
+    }
     session->acknowledge(std::move(taken.gaps), call.then<stream::ItemErrors>([](const auto&) {}));
   });
   call.on_interrupt(session->fetch(std::move(fetch), [topics, respond](auto fetched) {
@@ -97,7 +103,7 @@ void report_to_queue(Call& call, const stream::ShareHeartbeat& heartbeat,
   service->send(heartbeat, call.then<stream::ShareHeartbeatResult>(reported));
 }
 
-// A lock outlasts its connection, so a worker that connects again can still finish its job.
+// A lock outlasts its connection and the coordinator, so a worker that connects again can still finish its job.
 WorkSession work_session(Call& call, const wire::VarveWorkRequest& request) {
   auto& [worker, session] = call.session().work;
   if (const std::pair wanted(request.name, request.member); !session || worker != wanted) {
@@ -106,7 +112,8 @@ WorkSession work_session(Call& call, const wire::VarveWorkRequest& request) {
     session = std::make_shared<stream::ShareSession>(
         service, service, request.name, request.member,
         stream::GroupSettings{.start = stream::ListOffset::earliest,
-                              .isolation = stream::Isolation::read_committed});
+                              .isolation = stream::Isolation::read_committed},
+        /*outlasts_node=*/true);
   }
   const std::string target = session->settings().dead_letter_topic;
   const bool may_write =

@@ -153,10 +153,14 @@ struct WorkJob {
   bool has_key = false;
   Blob key{};
   Blob value{};
+  // The queue's rules for a failure. Release 0.4 does not send them.
+  std::optional<Int32> deliveries_max{};
+  std::optional<bool> has_dead_letters{};
   template <class A>
   void io(A& a) {
     a(at), a(topic), a(deliveries), a(has_key), a(key), a(value);
   }
+  void tags(auto visit) { visit(0, deliveries_max), visit(1, has_dead_letters); }
 };
 
 struct VarveWorkResponse {

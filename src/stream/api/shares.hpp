@@ -145,6 +145,9 @@ struct ShareSessionRef {
   std::string group{};
   std::string member{};
   std::uint64_t id = 0;  // random
+  // The member is another process, and keeps working while this node restarts. It is not sent
+  // between nodes: any member can outlast the coordinator of a cluster.
+  bool outlasts_node = false;
 
   Subject subject() const { return {{}, "share/" + std::to_string(id)}; }
   void fields(auto& io) { io(group, member, id); }

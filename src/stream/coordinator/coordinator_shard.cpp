@@ -52,9 +52,9 @@ CoordinatorShard::CoordinatorShard(Context& context, Stores stores, const Ports&
                },
                ports.is_replicated, ports.log_end,
                [this](const auto& group) { return shares_.contains(group); }}),
-      shares_(context, stores.groups, group_budget_,
+      shares_(context, stores.groups, stores.producer_ids, group_budget_,
               {ports.topic_id, [this](const auto& group) { return groups_.contains(group); },
-               ports.retry_rules}),
+               ports.retry_rules, ports.is_replicated}),
       transactions_(
           context, commit_gate_, producer_ids_,
           {[topic_id = ports.topic_id](const auto& id) { return topic_id(id).has_value(); },

@@ -11,6 +11,7 @@
 #include "stream/node/node_service.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/topic/broker_options.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -84,7 +85,7 @@ class LocalNode final : public BrokerNode {
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
-    backups().start({[this] { return metadata_.scan(""); }});
+    backups().start({[this] { return backup_entries(); }});
     schedule_maintenance();
     return {};
   }
@@ -133,6 +134,15 @@ class LocalNode final : public BrokerNode {
   Holds holds() override { return holds_in(catalog_.partitions()); }
 
  private:
+  // The level is that of a cluster that this node was restored from, and no longer fits its data.
+  Store::Changes backup_entries() const {
+    Store::Changes entries = metadata_.scan("");
+    std::erase_if(entries, [](const KeyValue& one) {
+      return one.key == saved_level_key || one.key.starts_with(share_lock_prefix);
+    });
+    return entries;
+  }
+
   ShareRetryRules retry_rules(const std::string& group) const {
     return group_settings(catalog_, group).retry_rules();
   }

@@ -48,8 +48,10 @@ Result<void> ShareCoordinator::load() {
     else if (const auto index = static_cast<std::size_t>(id.partition); index != expected)
       group.extend(topic, id.topic, index);  // a failed write has left a hole
   }));
-  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry)
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
     store_.store(publish(entry, after), nullptr, after);
+    schedule(entry, Clock::now() + share_timer_step);  // it finds when the stored locks end
+  }
   store_.retry(after);
   return {};
 }
@@ -275,7 +277,9 @@ void ShareCoordinator::handle(const AcquireShares& request, Done<AcquireShares::
     return after.reply(done, {status.code});
   const auto entry = entries_.find(request.session.group);
   set_rules(entry, std::move(rules));
-  auto result = entry->second.group.acquire(request);
+  // The other members of a single node lose their records when it stops.
+  auto result =
+      entry->second.group.acquire(request, ports_.is_replicated || request.session.outlasts_node);
   schedule(entry, Clock::now() + request.lock_duration);
   // A full disk must not use up the deliveries of records that nobody has seen.
   AcknowledgeShares undo{request.session};

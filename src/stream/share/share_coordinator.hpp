@@ -27,11 +27,17 @@ class ShareCoordinator {
     std::function<bool(const std::string&)> is_taken;
     // Optional. From the group's settings on this node. Called without the lock.
     std::function<ShareRetryRules(const std::string&)> retry_rules{};
+    bool is_replicated = false;
   };
 
-  // It has the keys of `table` that begin with 's'.
-  ShareCoordinator(Context& context, Store& table, std::shared_ptr<IdBudget> budget, Ports ports)
-      : context_(context), table_(table), budget_(std::move(budget)), ports_(std::move(ports)) {}
+  // It has the keys of `table` that begin with 's', and those of `locks` with share_lock_prefix.
+  ShareCoordinator(Context& context, Store& table, Store& locks, std::shared_ptr<IdBudget> budget,
+                   Ports ports)
+      : context_(context),
+        table_(table),
+        locks_(locks),
+        budget_(std::move(budget)),
+        ports_(std::move(ports)) {}
 
   Result<void> load();
   void close();  // the store refuses requests by now
@@ -91,13 +97,15 @@ class ShareCoordinator {
 
   Context& context_;
   Store& table_;
+  Store& locks_;
   const std::shared_ptr<IdBudget> budget_;
   const Ports ports_;
 
   mutable std::mutex mutex_;
   Entries entries_;
   std::multiset<std::string> claimed_;  // names of groups that are being created or deleted
-  ShareStore store_{table_, mutex_, [this](const std::string& name) { return find_group(name); }};
+  ShareStore store_{table_, locks_, mutex_,
+                    [this](const std::string& name) { return find_group(name); }};
   std::size_t partition_count_ = 0;
   FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };

@@ -69,6 +69,42 @@ std::optional<SharePageKey> SharePageKey::decode(std::string_view key) {
   return decoded;
 }
 
+std::string ShareLockKey::prefix(const ShareKey& of) {
+  return std::string(share_lock_prefix) + of.encode();
+}
+
+std::string ShareLockKey::encode() const {
+  return WireWriter().raw(prefix(partition)).i64(static_cast<std::int64_t>(session)).take();
+}
+
+std::optional<ShareLockKey> ShareLockKey::decode(std::string_view key) {
+  WireReader in(key);
+  if (in.raw(share_lock_prefix.size()) != share_lock_prefix ||
+      in.raw(share_key_prefix.size()) != share_key_prefix)
+    return std::nullopt;
+  ShareLockKey decoded{{in.string(), ShareId{in.uuid(), in.i32()}},
+                       static_cast<std::uint64_t>(in.i64())};
+  if (!in.done()) return std::nullopt;
+  return decoded;
+}
+
+std::string StoredLock::encode() const {
+  WireWriter out = WireWriter::versioned();
+  out.string(member).i32(static_cast<std::int32_t>(duration.count()));
+  out.i16(static_cast<std::int16_t>(deliveries_max)).count(ranges.size());
+  for (const ShareRange& one : ranges) out.i64(one.begin).i64(one.end).i16(one.deliveries);
+  return out.take();
+}
+
+std::optional<StoredLock> StoredLock::decode(std::string_view value) {
+  WireReader in = WireReader::versioned(value);
+  StoredLock lock{in.string(), Millis(in.i32()), in.i16()};
+  for (std::size_t left = in.count(); left > 0 && in.ok(); --left)
+    lock.ranges.push_back({in.i64(), in.i64(), in.i16()});
+  if (!in.done() || lock.duration <= Millis(0)) return std::nullopt;
+  return lock;
+}
+
 std::string ShareHead::encode() const {
   const bool has_phases = pages_id || std::ranges::any_of(runs, [](const ShareRun& run) {
                             return run.phase != SharePhase::active;

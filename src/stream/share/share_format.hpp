@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,7 +13,7 @@
 
 namespace varve::inline v0::stream {
 
-inline constexpr std::string_view share_key_prefix = "s";  // of all keys below
+inline constexpr std::string_view share_key_prefix = "s";  // of heads, groups and pages
 
 // Of a partition's head, or of the group itself.
 struct ShareKey {
@@ -45,12 +46,38 @@ struct VARVE_EXPORT ShareHead {
   static std::optional<std::int64_t> pages_id_in(std::string_view value);
 };
 
+// Locks are stored beside the producer ids, where earlier releases ignore unknown keys.
+inline constexpr std::string_view share_lock_prefix = "locks/";
+
+struct VARVE_EXPORT ShareLockKey {
+  ShareKey partition{};
+  std::uint64_t session = 0;
+
+  static std::string prefix(const ShareKey& of);
+  std::string encode() const;
+  static std::optional<ShareLockKey> decode(std::string_view key);
+};
+
+// The records that one session has locked in one partition. It is not written atomically with the
+// head, so a range counts only where the partition has it with the same deliveries.
+struct VARVE_EXPORT StoredLock {
+  std::string member{};
+  Millis duration{0};
+  std::int64_t deliveries_max = 0;
+  std::vector<ShareRange> ranges{};
+
+  std::string encode() const;
+  static std::optional<StoredLock> decode(std::string_view value);
+};
+using StoredLocks = std::map<std::uint64_t, StoredLock>;  // by session
+
 // One partition: all its pages, or those that have changed.
 struct StoredShares {
   ShareHead head{};
   SharePages pages{};
   // In the keys of changed pages. The write that deletes the last page has it, but its head does not.
   std::optional<std::int64_t> pages_id{};
+  StoredLocks locks{};
 };
 
 // `runs` is not empty.

@@ -139,9 +139,9 @@ void ShareGroup::locate(LocateShares request, Done<LocateShares::Reply> done, De
   waiters_.emplace(session, Waiter{std::move(request), std::move(done), until});
 }
 
-AcquireShares::Reply ShareGroup::acquire(const AcquireShares& request) {
+AcquireShares::Reply ShareGroup::acquire(const AcquireShares& request, bool stores_lock) {
   ShareLock lock{request.session.member, request.session.id, Clock::now() + request.lock_duration,
-                 request.deliveries_max};
+                 request.deliveries_max, stores_lock ? request.lock_duration : Millis(0)};
   ShareDemand demand{request, std::make_shared<ShareLock>(std::move(lock)), request.records_max};
   demand.waiting_max = waiting_max();
   AcquireShares::Reply reply;

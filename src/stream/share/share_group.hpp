@@ -41,7 +41,7 @@ class ShareGroup {
   void set_waiting_max(std::int64_t count) { waiting_max_ = count; }
 
   void locate(LocateShares request, Done<LocateShares::Reply> done, Deferred& after);
-  AcquireShares::Reply acquire(const AcquireShares& request);
+  AcquireShares::Reply acquire(const AcquireShares& request, bool stores_lock);
   ItemErrors acknowledge(const AcknowledgeShares& request, Deferred& after);
   DeadLetterClaim claim(const ClaimDeadLetters& request, Deferred& after);
   void end_watches(Deferred& after);

@@ -312,8 +312,38 @@ void SharePartition::rewind(std::int64_t end) {
   changed_ = true;
 }
 
+StoredLocks SharePartition::stored_locks() const {
+  StoredLocks locks;
+  for (auto run = runs_.first(ShareState::running); run;
+       run = runs_.first(ShareState::running, run->end)) {
+    const ShareLock& lock = *run->lock;
+    if (lock.stored_duration <= Millis(0)) continue;
+    StoredLock& stored = locks[lock.session];
+    stored.member = lock.member;
+    stored.duration = std::max(stored.duration, lock.stored_duration);
+    stored.deliveries_max = std::max(stored.deliveries_max, lock.deliveries_max);
+    add_share_range(stored.ranges, {run->begin, run->end, run->deliveries});
+  }
+  return locks;
+}
+
+void SharePartition::load_locks(const StoredLocks& locks, Clock::time_point now) {
+  for (const auto& [session, stored] : locks) {
+    const auto lock = std::make_shared<const ShareLock>(ShareLock{
+        stored.member, session, now + stored.duration, stored.deliveries_max, stored.duration});
+    for (const ShareRange& range : stored.ranges) {
+      for (auto run = runs_.first(ShareState::ready, range.begin, range.end); run;
+           run = runs_.first(ShareState::ready, run->end, range.end)) {
+        if (run->deliveries != range.deliveries) continue;
+        run->lock = lock;
+        runs_.put(*run);
+      }
+    }
+  }
+}
+
 StoredShares SharePartition::begin_save(bool may_page, std::int64_t& last_pages_id) {
-  StoredShares stored{{.end = end_}};
+  StoredShares stored{.head = {.end = end_}, .locks = stored_locks()};
   const bool begins_pages = !pages_id_ && may_page && runs_.has_pages();
   if (begins_pages) pages_id_ = ++last_pages_id;
   if (pages_id_) {
@@ -353,6 +383,7 @@ void SharePartition::load(StoredShares stored, const ShareRetry& retry) {
     runs_.put(run);
     next = run.end;
   }
+  load_locks(stored.locks, retry.now);
 }
 
 }  // namespace varve::inline v0::stream

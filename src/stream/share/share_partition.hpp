@@ -76,14 +76,17 @@ class VARVE_EXPORT SharePartition {
   // Since the last call: records skipped at their delivery limit, and dead letters without a copy.
   std::vector<ShareRange> take_discarded() { return std::exchange(discarded_, {}); }
 
-  // What to store, without the topic's name, locks and claims. Unless `may_page` or it has stored
+  // What to store, without the topic's name and the claims. Unless `may_page` or it has stored
   // pages, all runs are in the head. New pages take the id after `last_pages_id`.
   StoredShares begin_save(bool may_page, std::int64_t& last_pages_id);
   void end_save() { runs_.end_save(); }  // see ShareRuns
+  // Locks begin again, because their holders could not renew them without a coordinator.
   void load(StoredShares stored, const ShareRetry& retry);
 
  private:
   std::int64_t room_for_new(std::int64_t locks_max, std::optional<std::int64_t> waiting_max) const;
+  StoredLocks stored_locks() const;
+  void load_locks(const StoredLocks& locks, Clock::time_point now);
   void put(const ShareRun& run);
   void finish(const ShareRun& run);
   void discard(const ShareRun& run);

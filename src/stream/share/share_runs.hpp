@@ -22,6 +22,7 @@ struct ShareLock {
   std::uint64_t session = 0;
   Clock::time_point until{};
   std::int64_t deliveries_max = 0;
+  Millis stored_duration{0};  // how long it lasts under the next coordinator; zero: not stored
 };
 
 // These numbers are stored. The last two are dead letters.
@@ -38,7 +39,7 @@ struct ShareRun {
   SharePhase phase = SharePhase::active;
   std::int32_t delay_ms = 0;
   std::int64_t delayed_at_ms = 0;
-  // These two are not stored.
+  // Heads and pages have neither of these two.
   Clock::time_point held_until{};           // by its delay, or by a claim
   std::shared_ptr<const ShareLock> lock{};  // only while it is active
 

@@ -299,10 +299,11 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
 };
 
 ShareSession::ShareSession(Service& service, Service& reader, std::string group, std::string member,
-                           GroupSettings defaults)
+                           GroupSettings defaults, bool outlasts_node)
     : service_(service),
       reader_(reader),
-      ref_{std::move(group), std::move(member), service.options().environment->random()},
+      ref_{std::move(group), std::move(member), service.options().environment->random(),
+           outlasts_node},
       defaults_(std::move(defaults)),
       copier_(std::make_shared<DeadLetterCopier>(service, ref_)) {}
 

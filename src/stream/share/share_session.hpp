@@ -45,9 +45,9 @@ using ShareFetchResult = Listing<ShareFetched>;
 // Create it with std::make_shared. One thread at a time; callbacks follow the rules of Service.
 class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSession> {
  public:
-  // It reads through `reader`, which is `service` or its direct().
+  // It reads through `reader`, which is `service` or its direct(). See also ShareSessionRef.
   ShareSession(Service& service, Service& reader, std::string group, std::string member,
-               GroupSettings defaults = {});
+               GroupSettings defaults = {}, bool outlasts_node = false);
 
   GroupSettings settings() const {
     return group_settings(service_.catalog(), ref_.group, defaults_);

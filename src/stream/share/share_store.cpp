@@ -9,8 +9,44 @@
 #include "stream/table/table_format.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+// Packs atomic changes into writes of about 1 MiB.
+struct ShareWrites {
+  void add(Store::Changes changes) {
+    constexpr std::uint64_t write_bytes = 1u << 20;
+    std::uint64_t size = 0;
+    for (const KeyValue& change : changes) size += change_bytes(change);
+    filled += size;
+    if (all.empty() || filled > write_bytes) {
+      all.emplace_back();
+      filled = size;
+    }
+    std::ranges::move(changes, std::back_inserter(all.back()));
+  }
+
+  std::vector<Store::Changes> all{};
+  std::uint64_t filled = 0;
+};
+
+}  // namespace
+
+// Their partitions are saved again, which deletes the locks that no longer apply. Without its lock a
+// record is only delivered again, so one that cannot be decoded is among those.
+std::map<ShareKey, StoredLocks> ShareStore::load_locks() {
+  std::map<ShareKey, StoredLocks> locks;
+  for (const KeyValue& stored : locks_.scan(share_lock_prefix)) {
+    const auto key = ShareLockKey::decode(stored.key);
+    if (!key) continue;
+    unsaved_.insert(key->partition);
+    if (auto lock = StoredLock::decode(*stored.value))
+      locks[key->partition][key->session] = *std::move(lock);
+  }
+  return locks;
+}
 
 Result<void> ShareStore::load(const std::function<void(const ShareKey&, StoredShares)>& add) {
+  std::map<ShareKey, StoredLocks> locks = load_locks();
   std::map<std::int64_t, SharePages> pages;
   Store::Changes heads;
   for (KeyValue& stored : table_.scan(share_key_prefix)) {
@@ -36,6 +72,7 @@ Result<void> ShareStore::load(const std::function<void(const ShareKey&, StoredSh
       if (auto own = pages.extract(*id)) state.pages = std::move(own.mapped());
       last_pages_id_ = std::max(last_pages_id_, *id);
     }
+    if (auto own = locks.extract(*key)) state.locks = std::move(own.mapped());
     add(*key, std::move(state));
   }
   for (const auto& [id, unused] : pages) garbage_.insert(id);
@@ -73,8 +110,23 @@ void ShareStore::retry(Deferred& after) {
   delete_garbage(after);
 }
 
+void ShareStore::add_lock_changes(const ShareKey& key, const StoredLocks& held,
+                                  Store::Changes& changes) const {
+  std::map<std::string, std::string> wanted;
+  for (const auto& [session, lock] : held)
+    wanted[ShareLockKey{key, session}.encode()] = lock.encode();
+  for (KeyValue& stored : locks_.scan(ShareLockKey::prefix(key))) {
+    const auto found = wanted.find(stored.key);
+    if (found == wanted.end())
+      changes.push_back({std::move(stored.key)});
+    else if (found->second == stored.value)
+      wanted.erase(found);
+  }
+  for (auto& [name, value] : wanted) changes.push_back({name, std::move(value)});
+}
+
 // Never empty: only a write undoes an earlier one that has failed but reached the disk.
-Store::Changes ShareStore::changes_of(const ShareKey& key) {
+Store::Changes ShareStore::changes_of(const ShareKey& key, Store::Changes& locks) {
   ShareGroup* const group = find_group_(key.group);
   KeyValue head{key.encode()};
   if (!key.id) {
@@ -83,6 +135,8 @@ Store::Changes ShareStore::changes_of(const ShareKey& key) {
   }
   const auto state = group != nullptr ? group->begin_save(*key.id, last_pages_id_) : std::nullopt;
   if (state) head.value = state->head.encode();
+  const StoredLocks no_locks;
+  add_lock_changes(key, state ? state->locks : no_locks, locks);
   const auto stored = table_.get(head.key);
   const auto old_id = ShareHead::pages_id_in(stored.value_or(""));
   if (old_id && (!state || state->head.pages_id != old_id)) next_.dropped[*old_id] = head.key;
@@ -99,25 +153,20 @@ Store::Changes ShareStore::changes_of(const ShareKey& key) {
 }
 
 // Each partition is complete by itself, so a round with many may take several writes.
+// Locks go last: if a leadership ends between the two, a verdict that was lost can be sent again.
 void ShareStore::start_round(Deferred& after) {
-  constexpr std::uint64_t write_bytes = 1u << 20;
-  std::vector<Store::Changes> writes;
-  std::uint64_t filled = 0;
-  for (const ShareKey& key : next_.keys) {
-    Store::Changes changes = changes_of(key);
-    std::uint64_t size = 0;
-    for (const KeyValue& change : changes) size += change_bytes(change);
-    filled += size;
-    if (writes.empty() || filled > write_bytes) {
-      writes.emplace_back();
-      filled = size;
-    }
-    std::ranges::move(changes, std::back_inserter(writes.back()));
-  }
-  const Gather<Status> all(writes.size(),
+  ShareWrites states;
+  Store::Changes lock_changes;
+  for (const ShareKey& key : next_.keys) states.add(changes_of(key, lock_changes));
+  ShareWrites locks;
+  for (KeyValue& change : lock_changes) locks.add({std::move(change)});
+  const Gather<Status> all(states.all.size() + locks.all.size(),
                            [this](const auto& results) { end_round(first_failure(results).code); });
+  std::size_t slot = 0;
   after.add([this] { table_.kick(); });
-  for (std::size_t i = 0; i < writes.size(); ++i) table_.enqueue(std::move(writes[i]), all.slot(i));
+  for (Store::Changes& write : states.all) table_.enqueue(std::move(write), all.slot(slot++));
+  if (!locks.all.empty()) after.add([this] { locks_.kick(); });
+  for (Store::Changes& write : locks.all) locks_.enqueue(std::move(write), all.slot(slot++));
   running_ = std::exchange(next_, {});
 }
 

@@ -19,7 +19,7 @@ namespace varve::inline v0::stream {
 // A partition's head and its changed pages are one atomic write. Pages are valid only together, so
 // a write must know whether the previous one has failed: one round of writes runs at a time, and
 // requests that arrive meanwhile share the next. A partition is reset or deleted by its head alone,
-// and its pages are deleted afterwards.
+// and its pages are deleted afterwards. Its locks are further writes of the same round.
 //
 // All members require the owner's `mutex`, which the table's callbacks take too.
 class ShareStore {
@@ -27,8 +27,8 @@ class ShareStore {
   using Keys = std::vector<ShareKey>;
   using FindGroup = std::function<ShareGroup*(const std::string&)>;  // null if there is none
 
-  ShareStore(Store& table, std::mutex& mutex, FindGroup find_group)
-      : table_(table), mutex_(mutex), find_group_(std::move(find_group)) {}
+  ShareStore(Store& table, Store& locks, std::mutex& mutex, FindGroup find_group)
+      : table_(table), locks_(locks), mutex_(mutex), find_group_(std::move(find_group)) {}
 
   // Calls `add` in the order of the keys, with the state unless the key is a group's.
   Result<void> load(const std::function<void(const ShareKey&, StoredShares)>& add);
@@ -53,12 +53,16 @@ class ShareStore {
         dropped{};  // ids of pages, with the heads that give them up
   };
 
-  Store::Changes changes_of(const ShareKey& key);
+  std::map<ShareKey, StoredLocks> load_locks();
+  Store::Changes changes_of(const ShareKey& key, Store::Changes& locks);
+  void add_lock_changes(const ShareKey& key, const StoredLocks& held,
+                        Store::Changes& changes) const;
   void start_round(Deferred& after);
   void end_round(Errc error);
   void delete_garbage(Deferred& after);
 
   Store& table_;
+  Store& locks_;
   std::mutex& mutex_;
   const FindGroup find_group_;
 
