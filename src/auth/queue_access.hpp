@@ -55,7 +55,8 @@ void hide_denied_parts(const auto& caller, stream::QueueDescription& queue) {
     return !caller.allows(Operation::describe, ResourceType::topic, topic);
   };
   std::erase_if(queue.own_topics, hides);
-  std::erase_if(queue.partitions, [&](const auto& one) { return hides(one.id.topic); });
+  queue.has_hidden_topics =
+      std::erase_if(queue.partitions, [&](const auto& one) { return hides(one.id.topic); }) != 0;
   if (!queue.dead_letter_topic.empty() && hides(queue.dead_letter_topic)) {
     queue.dead_letter_topic.clear();
     queue.dead_letters = -1;

@@ -196,6 +196,16 @@ void Command::before_run(std::function<Result<void>()> step) {
   before_run_.push_back(std::move(step));
 }
 
+std::vector<std::string> Command::flags_after(Flag argument) const {
+  const std::vector<CLI::Option*>& order = app_->parse_order();
+  std::vector<std::string> names;
+  for (auto next = std::ranges::find(order, argument.option_); next != order.end(); ++next)
+    if (const std::string name = (*next)->get_name();
+        (*next)->nonpositional() && std::ranges::count(names, name) == 0)
+      names.push_back(name);
+  return names;
+}
+
 CommandInfo Command::describe() const {
   CommandInfo info{.name = app_->get_name(),
                    .path = path_,

@@ -62,6 +62,8 @@ class Flag {
   Flag variable(const std::string& name) const;
 
  private:
+  friend class Command;
+
   CLI::Option* option_;
 };
 
@@ -136,6 +138,9 @@ class Command {
   // Adds a step that runs before that, once the whole command line is valid. A setter may call it.
   // An error of the step ends the command with Exit::usage.
   void before_run(std::function<Result<void>()> step);
+
+  // For a command that runs: the flags that its command line has after the first word of `argument`.
+  std::vector<std::string> flags_after(Flag argument) const;
 
   // Everything that was declared, without hidden flags.
   CommandInfo describe() const;

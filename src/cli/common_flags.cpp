@@ -38,7 +38,7 @@ void add_input_format(Command& command, InputFormat& format) {
                      "Split each line into key and value at the first SEP; '\\t' is a tab. A line "
                      "without SEP has no key. Byte order marks and the CR of CRLF are removed");
   const Flag raw = command.flag(
-      "--raw", format.raw, "Keep every byte of a line, also of UTF-16, and do not warn about keys");
+      "--raw", format.raw, "Keep every byte of a line, also of UTF-16, and do not warn about it");
   command
       .flag("--json", format.json,
             "Read records in the form that 'varve read --json' prints, with key, value, headers "

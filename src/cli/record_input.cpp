@@ -98,9 +98,8 @@ Result<std::optional<InputRecord>> RecordInput::next_line() {
     if (line.size() > limits_.record_bytes + not_stored) return too_large();
     return std::optional<InputRecord>();
   }
-  const InputRecord input{
-      format_.key_separator.empty() ? Record{.value = bytes(line)} : split_key(line), line_,
-      line.size()};
+  const InputRecord input{format_.key_separator.empty() ? whole_line(line) : split_key(line), line_,
+                          line.size()};
   if (input.record.key.value_or(Bytes{}).size() + input.record.value.value_or(Bytes{}).size() >
       limits_.record_bytes)
     return too_large();
@@ -108,6 +107,18 @@ Result<std::optional<InputRecord>> RecordInput::next_line() {
   scanned_ = 0;
   ++line_;
   return std::optional(input);
+}
+
+Record RecordInput::whole_line(std::string_view line) {
+  if (format_.warns_of_windows_text && line.starts_with(byte_order_mark))
+    warn_once(warned_byte_order_mark_,
+              "the byte order mark is stored as part of the value; save the input without it, or "
+              "add --raw");
+  if (format_.warns_of_windows_text && line.ends_with('\r'))
+    warn_once(warned_carriage_return_,
+              "the CR of CRLF is stored as part of the value; remove it with tr -d '\\r', or add "
+              "--raw");
+  return {.value = bytes(line)};
 }
 
 Record RecordInput::split_key(std::string_view line) {

@@ -24,6 +24,7 @@ struct InputFormat {
   bool raw = false;
   bool json = false;
   std::optional<std::size_t> max_record_bytes{};
+  bool warns_of_windows_text = false;  // whose marks are stored in values without keys
 
   std::size_t record_limit() const { return max_record_bytes.value_or(max_record_bytes_default); }
 };
@@ -65,6 +66,7 @@ class RecordInput {
   Result<void> check_encoding() const;
   Result<std::optional<InputRecord>> next_line();
   Result<std::optional<InputRecord>> next_json();
+  Record whole_line(std::string_view line);
   Record split_key(std::string_view line);
   bool skip_to_json_record();
   std::optional<std::size_t> find_json_end();
@@ -87,6 +89,7 @@ class RecordInput {
   bool warned_no_key_ = false;
   bool warned_odd_key_ = false;
   bool warned_carriage_return_ = false;
+  bool warned_byte_order_mark_ = false;
 };
 
 }  // namespace varve::cli

@@ -76,6 +76,16 @@ TEST_CASE("cli: records pass through a topic unchanged", "[cli][client]") {
   CHECK(middle[0]["offset"] == 1);
 }
 
+TEST_CASE("cli: produce warns of the marks of Windows text that it stores", "[cli][client]") {
+  const Served broker;
+  const std::string input = "\xEF\xBB\xBFone\r\ntwo\r\n";
+  const Outcome produced = broker.run({"produce", "t"}, input);
+  CHECK(lines_of(produced.err).size() == 2);
+  CHECK_THAT(produced.err, Contains("byte order mark") && Contains("CRLF"));
+  broker.out({"produce", "t", "--raw"}, input);
+  CHECK(broker.out({"consume", "t"}) == input + input);
+}
+
 TEST_CASE("cli: consume takes the positions of read", "[cli][client]") {
   const Served broker;
   broker.out({"produce", "t", "--key-separator", "\\t", "--ack", "os"}, "a\t1\r\nb\t2\r\nc\t3");

@@ -1,6 +1,7 @@
 #include <filesystem>
 #include <set>
 
+#include "stream/client/queue_changes.hpp"
 #include "stream/topic_suite.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/log.hpp"
@@ -136,6 +137,17 @@ TEST_CASE("broker: the metadata log stays small however often a value changes") 
   CHECK(rig.service().catalog().topic("t"));
   const Log log = Log::open(rig.volume->folder("_metadata"), {.access = Access::read_only}).value();
   CHECK(log.end_offset() - log.start_offset() < 20);
+}
+
+TEST_CASE("topics: a queue whose topics do not all fit creates none") {
+  Rig rig([](BrokerOptions& options) { options.partitions_max = 1; });
+  Catalog& catalog = rig.service().catalog();
+  QueueChange change{.name = "q", .topics = {"a", "b"}, .new_topics = {"a", "b"}};
+  const auto changed = wait_for<QueueChanged>([&](const auto& done) {
+    change_queue(rig.service(), change, std::bind_front(&Catalog::create_topic, &catalog), done);
+  });
+  CHECK(changed.status.code == Errc::policy_violation);
+  CHECK(catalog.topics().empty());
 }
 
 }  // namespace

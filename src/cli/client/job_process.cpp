@@ -46,6 +46,9 @@ std::vector<std::string> inherited_variables() {
 // Returns an errno.
 int spawn_job(JobProcess& job, int input, pid_t& process) {
   std::vector<std::string> variables = inherited_variables();
+  if (job.hides_password)
+    std::erase_if(variables,
+                  [](const std::string& one) { return one.starts_with("VARVE_PASSWORD="); });
   for (const auto& [name, value] : job.variables)
     variables.push_back(fmt::format("{}={}", name, value));
   posix_spawn_file_actions_t actions;
@@ -83,7 +86,7 @@ int feed_and_wait(pid_t process, int pipe, std::string_view input) {
 }  // namespace
 
 Result<int> run_job_process(JobProcess job, std::chrono::milliseconds interval,
-                            const std::function<void()>& meanwhile) {
+                            const std::function<std::chrono::milliseconds()>& meanwhile) {
   const auto failure = [&](int error) {
     return broker_error(fmt::format("cannot run '{}': {}", job.command.front(),
                                     std::generic_category().message(error)));
@@ -100,7 +103,7 @@ Result<int> run_job_process(JobProcess job, std::chrono::milliseconds interval,
   }
   std::future<int> code =
       std::async(std::launch::async, feed_and_wait, process, ends[1], job.input);
-  while (code.wait_for(interval) != std::future_status::ready) meanwhile();
+  while (code.wait_for(interval) != std::future_status::ready) interval = meanwhile();
   return code.get();
 }
 

@@ -16,11 +16,12 @@ struct JobProcess {
   std::vector<std::string> command{};  // its first word is searched in PATH
   std::string_view input{};
   std::map<std::string, std::string> variables{};  // they replace all that start with VARVE_JOB_
+  bool hides_password = false;                     // VARVE_PASSWORD is not inherited
 };
 
-// Returns the exit code, or 128 and the number of the signal. Calls `meanwhile` at each `interval`
-// until then. Fails if the command cannot be started.
+// Returns the exit code, or 128 and the number of the signal. Until then it calls `meanwhile`, first after `interval`
+// and then after the time that it returns. Fails if the command cannot be started.
 Result<int> run_job_process(JobProcess job, std::chrono::milliseconds interval,
-                            const std::function<void()>& meanwhile);
+                            const std::function<std::chrono::milliseconds()>& meanwhile);
 
 }  // namespace varve::cli

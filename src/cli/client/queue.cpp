@@ -1,5 +1,6 @@
 // varve queue create, alter, list, describe, resend and delete.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,6 +17,8 @@ namespace {
 
 using QueueChange = wire::VarveChangeQueueRequest;
 
+constexpr const char* dead_letter_key = "errors.deadletterqueue.topic.name";
+
 struct QueueRequest {
   std::string name{};
   std::vector<std::string> topics{};
@@ -27,6 +30,7 @@ struct QueueRequest {
   bool all_configs = false;
   bool skip_refused = false;
   bool dry_run = false;
+  bool no_dead_letters = false;
 };
 
 Result<std::int64_t> parse_queue_start(const std::string& text) {
@@ -39,13 +43,33 @@ Result<std::int64_t> parse_queue_start(const std::string& text) {
   return bad_value(text, "is not start, end or a time; for an offset, use 'varve group reset'");
 }
 
+// The settings behind these flags are in milliseconds.
+void warn_of_bare_seconds(std::string_view flag, const std::string& text) {
+  const auto seconds = parse_duration(text);
+  if (!seconds.has_value() || seconds->count() == 0 || parse_duration(text, {}).has_value()) return;
+  const std::string number = normalized(text);
+  const Readings readings{{{number + "s", in_words(*seconds)}, {number + "ms", "milliseconds"}}};
+  complain(fmt::format("warning: {} {}", flag, readings.explain(text)));
+}
+
+Result<void> set_dead_letters(TopicConfigs& configs, const std::string& topic) {
+  constexpr std::string_view negations[] = {"none", "no", "off", "false", "null"};
+  if (std::ranges::count(negations, normalized(topic)) != 0)
+    complain(fmt::format(
+        "warning: --dead-letters '{}' is read as a topic's name; to have no such topic, use "
+        "--no-dead-letters",
+        topic));
+  return set_config(configs, dead_letter_key, topic);
+}
+
 void add_queue_flags(Command& command, QueueRequest& request) {
   TopicConfigs& configs = request.configs;
   const auto number = [&](const char* flag, const char* form, const std::string& key, auto parse,
                           const std::string& help) {
-    const auto set = [&configs, key, parse](const std::string& text) -> Result<void> {
+    const auto set = [&configs, flag, key, parse](const std::string& text) -> Result<void> {
       const auto parsed = parse(text);
       if (!parsed.has_value()) return parsed.error();
+      if (key.ends_with(".ms")) warn_of_bare_seconds(flag, text);
       configs[key] = std::to_string(*parsed);
       return {};
     };
@@ -66,11 +90,11 @@ void add_queue_flags(Command& command, QueueRequest& request) {
   number("--lock", "DURATION", "share.record.lock.duration.ms",
          time_between(std::chrono::milliseconds(10), std::chrono::hours(1)),
          "How long a silent worker keeps its job");
-  const auto set_dead_letters = [&configs](const std::string& topic) {
-    return set_config(configs, "errors.deadletterqueue.topic.name", topic);
-  };
-  command.option("--dead-letters", "TOPIC", set_dead_letters,
-                 "Keep jobs that fail for good in this topic, and create it if it is missing");
+  const Flag letters = command.option(
+      "--dead-letters", "TOPIC", std::bind_front(set_dead_letters, std::ref(configs)),
+      "Keep jobs that fail for good in this topic, and create it if it is missing");
+  command.flag("--no-dead-letters", request.no_dead_letters, "Drop jobs that fail for good")
+      .excludes(letters);
   const auto set_pair = [&configs](const std::string& text) -> Result<void> {
     const std::size_t equals = text.find('=');
     if (equals == std::string::npos || equals == 0) return bad_value(text, "is not KEY=VALUE");
@@ -85,6 +109,7 @@ void add_queue_flags(Command& command, QueueRequest& request) {
 QueueChange queue_change(QueueChange::Kind kind, const QueueRequest& request) {
   QueueChange change{kind, request.name, {}, request.topics};
   for (const std::string& key : request.resets) change.configs.push_back({normalized(key)});
+  if (request.no_dead_letters) change.configs.push_back({dead_letter_key});
   for (const auto& [key, value] : request.configs) change.configs.push_back({key, value});
   return change;
 }
@@ -114,7 +139,8 @@ Result<void> create_queue(QueueClient& client, const QueueRequest& request, Repo
 }
 
 Result<void> alter_queue(QueueClient& client, const QueueRequest& request, Report& report) {
-  if (request.configs.empty() && request.resets.empty() && request.topics.empty())
+  if (request.configs.empty() && request.resets.empty() && request.topics.empty() &&
+      !request.no_dead_letters)
     return Error(Errc::invalid_argument, "nothing to change (see 'varve queue alter --help')");
   const auto response = client.ask(queue_change(QueueChange::Kind::alter, request));
   VARVE_CLI_TRY(

@@ -3,12 +3,14 @@
 #include <random>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/parse.hpp"
 #include "cli/readings.hpp"
 #include "commands.hpp"
 #include "job_process.hpp"
 #include "positions.hpp"
+#include "profile_file.hpp"
 #include "queue_client.hpp"
 
 namespace varve::cli {
@@ -19,7 +21,41 @@ struct WorkRequest {
   std::vector<std::string> command{};
   std::uint64_t max = UINT64_MAX;
   bool follow = false;
+  bool newline = false;
+  bool hide_password = false;
+  bool keep_password = false;
 };
+
+// Command lines that work, but probably not as they are meant.
+void warn_of_mistakes(const WorkRequest& request, const std::vector<std::string>& late_flags) {
+  if (!late_flags.empty())
+    complain(fmt::format(
+        "warning: varve has taken {}, which '{}' does not get; write varve's flags first, and -- "
+        "before the command",
+        fmt::join(late_flags, ", "), request.command.front()));
+  const auto has_read_loop = [](const std::string& word) {
+    return word.find(" read ", word.find("while")) != std::string::npos;
+  };
+  if (!request.newline && std::ranges::any_of(request.command, has_read_loop))
+    complain(
+        "warning: 'while read' skips a job that does not end with a line break, and the job counts "
+        "as finished; add --newline");
+  if (!request.hide_password && !request.keep_password &&
+      !environment_value("VARVE_PASSWORD").empty())
+    complain(
+        "warning: the command inherits VARVE_PASSWORD; add --hide-password, or --keep-password if "
+        "it needs that");
+}
+
+// Of the topics that the worker may see; -1 if unknown.
+std::int64_t count_uncopied(const QueueClient::Queue& queue) {
+  std::int64_t sum = 0;
+  for (const auto& partition : queue.partitions) {
+    if (partition.uncopied < 0) return -1;
+    sum += partition.uncopied;
+  }
+  return sum;
+}
 
 class QueueWorker {
  public:
@@ -58,7 +94,7 @@ class QueueWorker {
     return request;
   }
 
-  // With --follow, an outage is only reported. The jobs of this member then expire by themselves.
+  // With --follow, an outage is only reported.
   Result<void> tolerate(const Result<wire::VarveWorkResponse>& response) {
     Result<void> outcome = check_queue_response(response, what());
     const bool was_failing = std::exchange(is_failing_, !outcome);
@@ -93,38 +129,70 @@ class QueueWorker {
     const auto queue = client_.describe(request_.name);
     if (!queue) return queue.error();
     if (queue->lag == 0) return true;
-    if (queue->uncopied < 0 && !std::exchange(has_warned_, true))
+    const std::int64_t uncopied = count_uncopied(*queue);
+    if (uncopied < 0 && !std::exchange(has_warned_, true))
       complain(
           "warning: the broker cannot tell why jobs are unfinished; if this lasts, see 'varve "
           "health'");
-    const std::int64_t stuck = queue->lag == queue->uncopied ? queue->uncopied : -1;
+    const std::int64_t stuck = queue->lag == uncopied ? uncopied : -1;
     if (std::exchange(uncopied_, stuck) != stuck || stuck < 0) progress_at_ = Steady::now();
     if (Steady::now() - progress_at_ <= client_.connection().timeout) return false;
     return broker_error(fmt::format("{}: {} cannot be copied; see 'varve health'", what(),
                                     counted(static_cast<std::uint64_t>(stuck), "dead letter")));
   }
 
-  JobProcess process_for(const Job& job) const {
+  JobProcess process_for(const Job& job, std::string_view input) const {
     constexpr std::size_t key_bytes_max = 32u << 10;
     JobProcess process{request_.command,
-                       job.value.data,
+                       input,
                        {{"VARVE_JOB_TOPIC", job.topic},
                         {"VARVE_JOB_PARTITION", std::to_string(job.at.partition)},
                         {"VARVE_JOB_OFFSET", std::to_string(job.at.offset)},
-                        {"VARVE_JOB_DELIVERY", std::to_string(job.deliveries)}}};
+                        {"VARVE_JOB_DELIVERY", std::to_string(job.deliveries)}},
+                       request_.hide_password};
     const std::string& key = job.key.data;
     if (job.has_key && key.size() <= key_bytes_max && key.find('\0') == std::string::npos)
       process.variables["VARVE_JOB_KEY"] = key;
     return process;
   }
 
+  // Returns when to renew next. The acknowledgement reports a lock that was lost.
+  std::chrono::milliseconds renew(const Job& job, std::chrono::milliseconds interval) {
+    const auto renewed = client_.ask_once(step(Step::renew, job.at));
+    if (renewed && !is_passing(renewed->error)) return interval;
+    return std::min(interval, std::chrono::milliseconds(500));
+  }
+
+  // The lock outlasts a restart of the broker, so with --follow the verdict waits for that.
+  Result<wire::VarveWorkResponse> settle(Step verdict, const Job& job, const StopSignals& stop) {
+    for (;;) {
+      auto settled = client_.ask(step(verdict, job.at));
+      const bool is_answered = settled && !is_passing(settled->error);
+      if (is_answered || !request_.follow || stop.requested()) return settled;
+      VARVE_CLI_TRY(tolerate(settled));
+    }
+  }
+
+  void report_end(const std::string& name, const Job& job, Step verdict) const {
+    const bool is_last = job.deliveries >= job.deliveries_max.value_or(INT32_MAX);
+    const bool has_failed = verdict == Step::reject || (verdict == Step::release && is_last);
+    if (!has_failed || !job.has_dead_letters.has_value()) return;
+    if (*job.has_dead_letters) return complain(name + " is not retried, and becomes a dead letter");
+    complain(
+        fmt::format("warning: {} is dropped for good; to keep such jobs, run 'varve queue alter {} "
+                    "--dead-letters TOPIC'",
+                    name, request_.name));
+  }
+
   Result<void> run_job(const Job& job, std::chrono::milliseconds renewal, const StopSignals& stop) {
     const std::string name =
         fmt::format("the job at offset {} of {}-{}", job.at.offset, job.topic, job.at.partition);
-    // The acknowledgement reports a lock that was lost.
-    const auto renew = [&] { static_cast<void>(client_.ask_once(step(Step::renew, job.at))); };
-    const Result<int> code =
-        stop.requested() ? Result<int>(-1) : run_job_process(process_for(job), renewal, renew);
+    std::string input = job.value.data;
+    if (request_.newline && !input.ends_with('\n')) input += '\n';
+    const auto keep_lock = [&] { return renew(job, renewal); };
+    const Result<int> code = stop.requested()
+                                 ? Result<int>(-1)
+                                 : run_job_process(process_for(job, input), renewal, keep_lock);
     // Neither an interruption nor a wrong command uses up the deliveries of a job.
     Step verdict = Step::undo;
     if (code.has_value() && *code == 0) {
@@ -135,8 +203,9 @@ class QueueWorker {
                            verdict == Step::reject ? "was rejected" : "failed", *code,
                            job.deliveries));
     }
-    const auto settled = client_.ask(step(verdict, job.at));
+    const auto settled = settle(verdict, job, stop);
     if (!code.has_value()) return code.error();
+    if (settled && settled->error == wire::Code::none) report_end(name, job, verdict);
     if (!settled || settled->error != wire::Code::invalid_record_state) return tolerate(settled);
     complain(fmt::format("warning: the lock of {} has ended, so it may run again", name));
     return {};
@@ -157,10 +226,22 @@ void add_queue_work_command(Command& queue) {
   Command& work = queue.add_command("work", "Run a command for each job, until no job is left");
   auto& request = work.state<WorkRequest>();
   work.argument("QUEUE", request.name, "Name of the queue");
-  work.argument("COMMAND", append_to(request.command), "The command and its arguments, after --")
-      .repeatable();
+  const Flag command = work.argument("COMMAND", append_to(request.command),
+                                     "The command and its arguments, after --")
+                           .repeatable();
   work.option("--max", "N", request.max, count_between(1, UINT64_MAX), "Stop after N deliveries");
   work.flag("-f,--follow", request.follow, "Wait for new jobs, until interrupted");
+  work.flag("--newline", request.newline,
+            "End the job's value with a line break if it has none, as 'while read' needs");
+  const Flag hide = work.flag("--hide-password", request.hide_password,
+                              "Remove VARVE_PASSWORD from the command's environment");
+  work.flag("--keep-password", request.keep_password,
+            "Let the command inherit VARVE_PASSWORD without a warning")
+      .excludes(hide);
+  work.before_run([&work, &request, command] {
+    warn_of_mistakes(request, work.flags_after(command));
+    return Result<void>();
+  });
   work.footer(
       "The command reads the job's value from standard input. Exit code 0 finishes the job, 65 "
       "rejects it for good, and any other has it retried.");

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
@@ -48,6 +49,11 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
       status.message = fmt::format("the queue '{}' has workers; stop them first", change_.name);
     if (status.code == Errc::policy_violation && status.message.empty())
       status.message = group_limit_advice;
+    // Producers may have written to them already.
+    if (!status.ok() && !result_.created_topics.empty())
+      status.message = fmt::format("{}; the new topics stay: {}",
+                                   status.message.empty() ? to_text(status.code) : status.message,
+                                   fmt::join(result_.created_topics, ", "));
     result_.status = std::move(status);
     done_(std::move(result_));
   }
@@ -127,8 +133,20 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     return request;
   }
 
+  // One topic with the partitions of all shows whether they fit, before any of them is created.
   void on_valid(const Status& status) {
     if (!status.ok()) return finish(status);
+    const std::vector<std::string>& names = change_.new_topics;
+    if (names.size() < 2) return on_checked({});
+    const auto total = std::min<std::uint64_t>(
+        names.size() * std::uint64_t{service_.options().default_partitions}, INT32_MAX);
+    service_.catalog().create_topic({names.front(), static_cast<std::int32_t>(total), {}, true},
+                                    next(&QueueChanger::on_checked));
+  }
+
+  void on_checked(const TopicResult& trial) {
+    if (!trial.status.ok() && trial.status.code != Errc::topic_already_exists)
+      return finish(trial.status);
     const std::vector<std::string>& names = change_.new_topics;
     const Gather<TopicResult> all(names.size(), next(&QueueChanger::on_created));
     for (std::size_t i = 0; i < names.size(); ++i) create_topic_({names[i]}, all.slot(i));

@@ -114,7 +114,7 @@ std::vector<std::string> QueueDescription::topics() const {
 
 QueueCounts QueueDescription::counts() const {
   QueueCounts sum{0, 0, 0, 0, 0, 0};
-  bool knows_jobs = true;
+  bool knows_jobs = !has_hidden_topics;
   for (const QueuePartition& one : partitions) {
     if (!one.status.ok()) return {};
     knows_jobs = knows_jobs && one.jobs.has_value();

@@ -46,6 +46,7 @@ struct VARVE_EXPORT QueueDescription {
   std::int64_t dead_letters = 0;             // in that topic, and not resent; -1: unknown
   std::vector<ConfigEntry> settings{};
   std::vector<std::string> own_topics{};  // see queue_topics.hpp
+  bool has_hidden_topics = false;         // they are left out, so the jobs cannot be counted
 
   std::vector<std::string> topics() const;  // its own, and those that it has progress in
   // Where its dead letters may be sent. A worker must not be able to add to them by joining.

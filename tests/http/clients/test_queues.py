@@ -100,6 +100,47 @@ class Queues(QueueTest):
                           OWN="own", ADDED="added", PORTABLE_VARVE_ADDED=":ADDED:")
         self.assertEqual(seen, "own\n")
 
+    def warnings(self, words, *command):
+        process = self.start(words, *command)
+        output, errors = process.communicate(timeout=TIMEOUT)
+        self.assertEqual(process.returncode, 0, errors)
+        return output, errors
+
+    def test_doubtful_flags_keep_their_meaning_with_a_warning(self):
+        _, errors = self.warnings("queue create NAME --backoff 1000 --lock 1min")
+        self.assertEqual(errors.count("warning"), 1)
+        self.assertIn("--backoff '1000' is read as 16 minutes 40 seconds", errors)
+        self.assertIn("--no-dead-letters", self.warnings("queue alter NAME --dead-letters none")[1])
+        self.assertEqual(self.call("GET", self.queue)["dead_letter_topic"], "none")
+        self.varve("queue alter NAME --no-dead-letters")
+        self.assertIsNone(self.call("GET", self.queue)["dead_letter_topic"])
+        self.produce(self.name, ["a"])
+        output, errors = self.warnings("queue work NAME echo --max 1 word")
+        self.assertEqual(output, "word\n")
+        self.assertIn("varve has taken --max, --timeout, which 'echo' does not get", errors)
+
+    def test_a_job_gets_a_line_break_and_the_password_on_request(self):
+        self.varve("queue create NAME")
+        self.produce(self.name, ["a", "b", "c\n"])
+        loop = ("sh", "-c", 'while read -r job; do echo "$job$VARVE_PASSWORD"; done')
+        output, errors = self.warnings("queue work NAME --max 1", *loop)
+        self.assertEqual((output, "--newline" in errors, "--hide-password" in errors),
+                         ("", True, True))
+        self.assertEqual(self.warnings("queue work NAME --max 1 --newline --keep-password", *loop),
+                         ("badmin secret\n", ""))
+        self.assertEqual(self.warnings("queue work NAME --newline --hide-password", *loop),
+                         ("c\n", ""))
+
+    def test_a_worker_says_when_a_job_ends_for_good(self):
+        self.varve("queue create NAME --deliveries 2")
+        self.produce(self.name, ["1", "65", "0"])
+        _, errors = self.warnings("queue work NAME", "sh", "-c", 'exit "$(cat)"')
+        self.assertEqual((errors.count("exit code"), errors.count("dropped for good")), (3, 2))
+        self.varve("queue alter NAME --dead-letters NAME-dead")
+        self.produce(self.name, ["a"])
+        _, errors = self.warnings("queue work NAME", *REJECT)
+        self.assertEqual(("becomes a dead letter" in errors, "dropped" in errors), (True, False))
+
     def test_start_and_settings(self):
         self.create(self.name, 2)
         self.call("POST", f"/v1/topics/{self.name}/records?partition=1",
@@ -243,8 +284,8 @@ class Queues(QueueTest):
         self.varve("acl create --principal alice --deny --operation all --topic NAME "
                    "--topic NAME-dead")
         queue = self.call("GET", self.queue, None, alice)
-        self.assertEqual([queue[key] for key in ("topics", "dead_letter_topic", "dead")],
-                         [[], None, None])
+        self.assertEqual([queue[key] for key in ("topics", "dead_letter_topic", "dead", "ready")],
+                         [[], None, None, None])
         grant_in_turn("queue delete NAME", ("DELETE", self.queue, None), "delete --group NAME")
         self.varve("queue delete NAME", user="alice")
         self.call("GET", self.queue, status=404)
@@ -265,6 +306,20 @@ class Faults(QueueTest):
         self.server.start()
         self.assertEqual(self.varve("queue resend NAME"), "resent 1 dead letter\n")
         self.assertEqual(worker.stdout.readline(), "b\n")
+
+    def test_a_running_job_outlasts_a_restart(self):
+        self.varve("queue create NAME --lock 1h")
+        self.produce(self.name, ["a"])
+        worker = self.start("queue work NAME", "sh", "-c",
+                            'trap "exit 0" USR1; echo $$; for _ in $(seq 6000); do sleep .1; done')
+        job = int(worker.stdout.readline())
+        self.server.stop()
+        self.server.start()
+        jobs = self.jobs()
+        os.kill(job, signal.SIGUSR1)
+        self.assertEqual(jobs, [0, 1, 0, 0])
+        self.assertEqual((worker.wait(TIMEOUT), worker.stdout.read()), (0, ""))
+        self.assertEqual(self.jobs(), [0, 0, 0, 0])
 
     def test_a_worker_does_not_bring_back_a_deleted_queue(self):
         self.varve("queue create NAME")
