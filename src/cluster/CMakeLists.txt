@@ -48,6 +48,7 @@ set(sources
     node/replicas/next_step.cpp
     node/replicas/replica_files.cpp
     node/replicas/replicas.cpp
+    node/replicas/settings_exchange.cpp
     node/replicas/steward.cpp
     node/replicas/voter_check.cpp
     node/restore/restore_guard.cpp
@@ -57,6 +58,7 @@ set(sources
     node/start/admission.cpp
     node/start/start_gate.cpp
     node/start/startup.cpp
+    planning/deletion_settings.cpp
     planning/disposal.cpp
     planning/placement.cpp
     planning/planner.cpp

@@ -152,6 +152,7 @@ void Agent::tick() {
   collector_.tick();
   detours_.tick();
   stamp_check_.tick();
+  settings_.tick();
   controller_.tick();
 }
 
@@ -185,6 +186,7 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
     gossip_.broadcast();
     on_health();
   }
+  const bool deletes_otherwise = (delta->values || delta->nodes) && settings_.apply(changes);
   views_.flush();
   if (delta->values) ++values_revision_;
   // Before the moves begin.
@@ -196,6 +198,9 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
     core_.transport.limit_copies(std::move(limits));
   }
   for (const Uuid& id : delta->deleted_topics) coordinator_.drop_topic(id);
+  if (deletes_otherwise)
+    core_.metadata->for_each_group(
+        [this](const GroupId& group, const Assignment&) { replicas_.reconcile(group); });
   for (const GroupId& group : delta->groups) {
     replicas_.reconcile(group);
     steward_.review(group);
@@ -277,6 +282,7 @@ void Agent::become_ready() {
                     {"cluster_id", stream::to_text(core_.identity.cluster)}});
   restore_guard_.note_ready();
   set_ready(true);
+  settings_.tick();
   replicas_.reconcile_all();
 }
 
@@ -333,6 +339,7 @@ void Agent::reset_metadata(std::uint32_t generation) {
     core_.metadata = std::make_shared<const Metadata>();
     gossip_.clear();
     throttle_ = {};
+    settings_.clear();
     set_ready(false);
     Identity identity = core_.identity;
     identity.generation = generation;

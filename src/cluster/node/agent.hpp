@@ -21,6 +21,7 @@
 #include "cluster/node/repair/rebuilds.hpp"
 #include "cluster/node/replicas/move_throttle.hpp"
 #include "cluster/node/replicas/replicas.hpp"
+#include "cluster/node/replicas/settings_exchange.hpp"
 #include "cluster/node/replicas/steward.hpp"
 #include "cluster/node/restore/restore_guard.hpp"
 #include "cluster/node/restore/stamp_check.hpp"
@@ -166,6 +167,7 @@ class Agent {
   MetadataReplica metadata_;
   Controller controller_;
   Commands commands_;
+  SettingsExchange settings_{core_, std::bind_front(&Commands::submit, &commands_)};
   Admission admission_;
   DiskWatch disk_;
   ClockWatch clock_{core_};

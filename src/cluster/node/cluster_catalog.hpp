@@ -59,6 +59,9 @@ class ClusterCatalog final : public stream::Catalog {
                       Done<Status> done) override;
   void place_partitions(const stream::PlacePartitionsRequest& request,
                         const Done<Status>& done) override;
+  stream::TopicConfig topic_overrides() const override {
+    return context_.deletion.topic_overrides();
+  }
   void alter_config(stream::AlterConfigRequest request, Done<Status> done) override {
     submit(std::move(request), std::move(done));
   }

@@ -46,10 +46,13 @@ Json config_preview(const stream::Catalog& catalog, const stream::TopicMetadata&
   const stream::BrokerOptions& broker = catalog.options();
   stream::TopicMetadata changed = topic;
   changed.config = valid_config(stream::apply_changes(topic.config, request, broker));
-  const auto before =
-      valid_config(stream::resolve_settings(topic.config, broker, stream::any_replicas));
-  const auto after = valid_config(
-      stream::accept_config(changed.config, topic.config, broker, stream::any_replicas));
+  const auto effective = [&](const stream::TopicConfig& config) {
+    return valid_config(
+        stream::resolve_settings(config, broker, stream::any_replicas, catalog.topic_overrides()));
+  };
+  const auto before = effective(topic.config);
+  valid_config(stream::accept_config(changed.config, topic.config, broker, stream::any_replicas));
+  const auto after = effective(changed.config);
   const std::vector<stream::ConfigEntry> entries = catalog.describe_config(topic);
   Json changes = Json::array();
   for (const stream::ConfigEntry& entry : catalog.describe_config(changed)) {

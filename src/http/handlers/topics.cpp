@@ -47,8 +47,8 @@ Json topic_summary(const stream::Service& service, const stream::TopicMetadata& 
   }
   const auto under_replicated =
       std::ranges::count_if(topic.partitions, &stream::PartitionMetadata::under_replicated);
-  const auto settings =
-      stream::resolve_settings(topic.config, service.options(), replication.replicas);
+  const auto settings = stream::resolve_settings(
+      topic.config, service.options(), replication.replicas, service.catalog().topic_overrides());
   Json summary = {{"name", topic.name},
                   {"id", stream::to_text(topic.id)},
                   {"partition_count", partitions.size()},

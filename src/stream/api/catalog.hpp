@@ -84,6 +84,8 @@ class VARVE_EXPORT Catalog {
   void set_declaring(bool declaring) noexcept { declaring_ = declaring; }
   bool is_declaring() const noexcept { return declaring_; }
 
+  // For resolve_settings(): the defaults that other nodes impose, because they keep more.
+  virtual TopicConfig topic_overrides() const { return {}; }
   // Settings by Kafka's names, ordered by name. See broker_settings.hpp for changing a node's.
   std::vector<ConfigEntry> describe_config(const TopicMetadata& topic) const;
   std::vector<ConfigEntry> describe_broker_config() const;

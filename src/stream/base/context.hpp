@@ -11,6 +11,7 @@
 #include "stream/api/common.hpp"
 #include "stream/api/counters.hpp"
 #include "stream/base/broker_journal.hpp"
+#include "stream/base/deletion_rules.hpp"
 #include "stream/base/directory_stamp.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
@@ -58,6 +59,7 @@ struct Context {
   std::shared_ptr<DiskBudget> disk = make_disk_budget();
   std::shared_ptr<ReadAhead> read_ahead = make_read_ahead(*this);
   std::shared_ptr<BrokerClock> clock = install_broker_clock(options);  // may be null
+  DeletionRules deletion{options};
 
   bool supports(Feature feature) const {
     return protocol_level >= static_cast<std::uint32_t>(feature);

@@ -70,7 +70,7 @@ Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
   const auto subscribed = state.group.subscribed_topics();
   if (!subscribed) return {};
   const std::int64_t now = context_.expiry_ms();
-  const std::int64_t before = now - context_.options.groups.offset_retention.count();
+  const std::int64_t before = now - context_.deletion.offset_retention().count();
   return state.offsets.erase(entry->first, [&](const auto& partition, const auto& stored) {
     const bool due =
         stored.expire_time_ms >= 0
@@ -83,7 +83,7 @@ Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
 void GroupCoordinator::expire() {
   // Kafka lists a group without offsets for up to ten minutes after its last member has left.
   const Millis linger =
-      std::min<Millis>(context_.options.groups.offset_retention, std::chrono::minutes(10));
+      std::min<Millis>(context_.deletion.offset_retention(), std::chrono::minutes(10));
   Deferred after;
   const std::lock_guard lock(mutex_);
   for (auto next = entries_.begin(); next != entries_.end();) {

@@ -77,7 +77,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   const DiskLimits& limits() const { return context_.options.disk; }
   // What eviction keeps free, and below which a warning is logged.
   std::int64_t headroom() const { return std::min(capacity_ / 10, 4096 * mib); }
-  bool evicts() const { return limits().when_full == WhenFull::delete_oldest; }
+  bool evicts() const { return context_.deletion.evicts_when_full(); }
 
   // After a failure the budget goes on from the previous measurement.
   bool measure() {

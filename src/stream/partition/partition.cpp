@@ -411,7 +411,7 @@ void Partition::expire_producers() {
   post([this] {
     if (!state_.log()) return;
     const std::int64_t idle_since =
-        context_.expiry_ms() - context_.options.transactions.producer_expiration.count();
+        context_.expiry_ms() - context_.deletion.producer_expiration().count();
     if (state_.aborts_await_snapshot() || findings_->is_failing(snapshot_task))
       store_snapshot(/*warn=*/false);
     state_.expire_producers(idle_since);

@@ -17,7 +17,7 @@ class PartitionPass final : public BatchCompactor {
                 const CompressionLevels& levels)
       : state_(state),
         delete_retention_(delete_retention),
-        producer_expiration_(context.options.transactions.producer_expiration),
+        producer_expiration_(context.deletion.producer_expiration()),
         levels_(levels),
         upgraded_(context.supports(Feature::kafka_compaction)) {}
 

@@ -337,7 +337,7 @@ Result<void> PartitionState::replay(std::int64_t until) {
   auto read = log_->read(end_, until, visit, &resume);
   // Old batches bring back producers that were deleted long ago, which would lock out new ones.
   if (is_half_full(*context_.producer_budget)) {
-    const Millis expiration = context_.options.transactions.producer_expiration;
+    const Millis expiration = context_.deletion.producer_expiration();
     if (oldest <= context_.expiry_time() - std::min(expiration, finished_kept_for))
       expire_producers(context_.expiry_ms() - expiration.count());
   }

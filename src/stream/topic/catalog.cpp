@@ -57,7 +57,7 @@ void Catalog::apply_declaration(CreateTopicRequest& request) const {
 }
 
 std::vector<ConfigEntry> Catalog::describe_config(const TopicMetadata& topic) const {
-  return describe_settings(topic.config, options_);
+  return describe_settings(topic.config, options_, topic_overrides());
 }
 
 std::vector<ConfigEntry> Catalog::describe_broker_config() const {

@@ -195,10 +195,14 @@ Result<void> check_config(const TopicConfig& config) {
 // The values of a topic whose settings are valid.
 class EffectiveConfig {
  public:
-  EffectiveConfig(const TopicConfig& own, const BrokerOptions& broker)
-      : own_(own), defaults_(broker.topic_defaults) {}
+  EffectiveConfig(const TopicConfig& own, const BrokerOptions& broker,
+                  const TopicConfig* overrides = nullptr)
+      : own_(own), defaults_(broker.topic_defaults), overrides_(overrides) {}
 
   std::string_view fallback(std::string_view name) const {
+    if (overrides_ != nullptr)
+      if (const auto imposed = overrides_->find(name); imposed != overrides_->end())
+        return imposed->second;
     const auto found = defaults_.find(name);
     if (name == "remote.storage.enable" && list_has(string("cleanup.policy"), "compact"))
       return "false";
@@ -230,6 +234,7 @@ class EffectiveConfig {
 
   const TopicConfig& own_;
   const TopicConfig& defaults_;
+  const TopicConfig* overrides_;
 };
 
 BatchRules resolve_rules(const EffectiveConfig& config, const TopicSettings& settings) {
@@ -327,10 +332,11 @@ std::string edit_list(std::string_view list, const ConfigChange& change) {
 }  // namespace
 
 Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptions& broker,
-                                       std::uint32_t replicas) {
+                                       std::uint32_t replicas, const TopicConfig& overrides) {
   VARVE_TRY(check_config(broker.topic_defaults));
+  VARVE_TRY(check_config(overrides));
   VARVE_TRY(check_config(own));
-  const EffectiveConfig config(own, broker);
+  const EffectiveConfig config(own, broker, &overrides);
   TopicSettings settings;
   const std::int64_t segment =
       std::clamp<std::int64_t>(config.number("segment.bytes"), 16 << 10, 1 << 30);
@@ -351,13 +357,17 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
     settings.write_caching = {static_cast<std::uint64_t>(config.number("flush.bytes")),
                               config.limit("flush.ms")};
   }
-  if (config.number("max.compaction.lag.ms") < config.number("min.compaction.lag.ms"))
+  // Another node's default must not make a topic invalid here.
+  if (const EffectiveConfig local(own, broker);
+      local.number("max.compaction.lag.ms") < local.number("min.compaction.lag.ms"))
     return Error(Errc::invalid_config, "max.compaction.lag.ms is less than min.compaction.lag.ms");
   if (list_has(config.string("cleanup.policy"), "compact")) {
     Compaction& compaction = settings.compaction.emplace();
     compaction.min_dirty_ratio = *parse_setting<double>(config.string("min.cleanable.dirty.ratio"));
     compaction.min_lag = config.duration("min.compaction.lag.ms");
     compaction.max_lag = config.limit("max.compaction.lag.ms");
+    if (compaction.max_lag != Millis(0))
+      compaction.max_lag = std::max(compaction.max_lag, compaction.min_lag);
     compaction.delete_retention = config.duration("delete.retention.ms");
     compaction.key_map_bytes = memory_share::compaction.of(broker);
   }
@@ -428,12 +438,14 @@ TopicConfig to_config(const TopicOptions& options) {
   return config;
 }
 
-std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerOptions& broker) {
-  const EffectiveConfig config(own, broker);
+std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerOptions& broker,
+                                           const TopicConfig& overrides) {
+  const EffectiveConfig config(own, broker, &overrides);
   std::vector<ConfigEntry> entries;
   for (const Setting& setting : known_settings) {
     ConfigSource source = ConfigSource::built_in;
-    if (broker.topic_defaults.contains(setting.name)) source = ConfigSource::broker;
+    if (broker.topic_defaults.contains(setting.name) || overrides.contains(setting.name))
+      source = ConfigSource::broker;
     if (own.contains(setting.name)) source = ConfigSource::topic;
     if (source == ConfigSource::built_in && setting.name.starts_with("internal.")) continue;
     entries.push_back({std::string(setting.name), std::string(config.string(setting.name)), source,
@@ -441,6 +453,11 @@ std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerO
                        setting.help});
   }
   return entries;
+}
+
+std::string topic_default(std::string_view name, const BrokerOptions& broker) {
+  const TopicConfig none;
+  return std::string(EffectiveConfig(none, broker).string(name));
 }
 
 std::string_view broker_name_of(std::string_view setting) {

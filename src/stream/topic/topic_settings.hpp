@@ -37,11 +37,12 @@ struct TopicSettings {
   std::optional<FlushLimits> write_caching{};
 };
 
-// The effective settings of a topic that sets `config` and keeps `replicas` copies. Errors:
-// Errc::invalid_config.
+// The effective settings of a topic that sets `config` and keeps `replicas` copies. `overrides`
+// replace the broker's defaults; see DeletionRules. Errors: Errc::invalid_config.
 VARVE_EXPORT Result<TopicSettings> resolve_settings(const TopicConfig& config,
                                                     const BrokerOptions& broker,
-                                                    std::uint32_t replicas = 1);
+                                                    std::uint32_t replicas = 1,
+                                                    const TopicConfig& overrides = {});
 
 // `config` after `request`. The result is not validated. Errors: Errc::invalid_config,
 // Errc::invalid_request.
@@ -57,7 +58,10 @@ VARVE_EXPORT bool is_tiered(const TopicConfig& config);
 
 TopicConfig to_config(const TopicOptions& options);
 
-std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const BrokerOptions& broker);
+std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const BrokerOptions& broker,
+                                           const TopicConfig& overrides = {});
+// The broker's default of a known setting, or else the built-in one.
+VARVE_EXPORT std::string topic_default(std::string_view name, const BrokerOptions& broker);
 // Kafka's name for the broker's default of a topic setting; empty if it has none.
 std::string_view broker_name_of(std::string_view setting);
 

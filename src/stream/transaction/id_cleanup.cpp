@@ -27,7 +27,7 @@ TransactionCoordinator::Iterator TransactionCoordinator::add(const std::string& 
 Status TransactionCoordinator::admit_id(const InitProducer& request, Deferred& after) {
   const std::string& id = *request.transactional_id;
   // The caller may have been fenced by a successor that was evicted.
-  const Millis expiration = context_.options.transactions.id_expiration;
+  const Millis expiration = context_.deletion.id_expiration();
   if (request.current.id >= 0 && last_eviction_ms_ &&
       context_.expiry_ms() - *last_eviction_ms_ < expiration.count())
     return {Errc::producer_fenced, "the idle transactional id was deleted; create a new producer"};
@@ -108,8 +108,7 @@ void TransactionCoordinator::erase(Iterator entry, Store::Changes changes) {
 }
 
 void TransactionCoordinator::expire() {
-  const std::int64_t before =
-      context_.expiry_ms() - context_.options.transactions.id_expiration.count();
+  const std::int64_t before = context_.expiry_ms() - context_.deletion.id_expiration().count();
   Deferred after;
   const std::lock_guard lock(mutex_);
   std::int64_t count = 0;

@@ -346,7 +346,8 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
   std::shared_ptr<const stream::TopicSettings> settings;
   if (topic != nullptr) {
-    slot.applied = {topic->config, wanted.factor, wanted.write_quorum};
+    slot.applied = {topic->config, wanted.factor, wanted.write_quorum,
+                    core_.broker.deletion.topic_overrides()};
     auto resolved = resolve(slot.applied);
     if (!resolved) return fail(group, slot, resolved.error());
     settings = *std::move(resolved);
@@ -412,7 +413,8 @@ void Replicas::pause(const GroupId& group, Slot& slot) {
 Result<std::shared_ptr<const stream::TopicSettings>> Replicas::resolve(
     const Applied& applied) const {
   VARVE_TRY_ASSIGN(stream::TopicSettings settings,
-                   stream::resolve_settings(applied.config, core_.broker.options, applied.factor));
+                   stream::resolve_settings(applied.config, core_.broker.options, applied.factor,
+                                            applied.overrides));
   settings.write_quorum = applied.write_quorum;
   return std::make_shared<const stream::TopicSettings>(std::move(settings));
 }
@@ -422,7 +424,8 @@ void Replicas::configure(const GroupId& group, Slot& slot, const Assignment& wan
   if (!partition || slot.record->generation != wanted.generation) return;
   if (std::exchange(slot.start_offset, wanted.start_offset) != wanted.start_offset)
     partition->set_start_offset(wanted.start_offset);
-  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, wanted.write_quorum};
+  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, wanted.write_quorum,
+               core_.broker.deletion.topic_overrides()};
   if (next == slot.applied) return;
   slot.applied = std::move(next);
   const auto settings = resolve(slot.applied);

@@ -76,6 +76,7 @@ class Replicas {
     stream::TopicConfig config{};
     std::uint32_t factor = 0;
     std::uint32_t write_quorum = 0;
+    stream::TopicConfig overrides{};
 
     friend bool operator==(const Applied&, const Applied&) = default;
   };
