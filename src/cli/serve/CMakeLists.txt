@@ -19,6 +19,7 @@ target_sources(
           http_listeners.cpp
           kafka_listener.cpp
           kafka_settings.cpp
+          line_queue.cpp
           memory_defaults.cpp
           oauth_settings.cpp
           security_settings.cpp

@@ -90,7 +90,7 @@ Configuration::Configuration() {
   security.declare(settings);
   cluster.declare(settings);
   declare_topics(settings, broker);
-  add_topic_declarations(settings, topics);
+  add_topic_declarations(settings, topics, dropped_declarations);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
   settings.add_path("broker.key_file", key_file)

@@ -116,8 +116,9 @@ Result<void> await_cluster(const Configuration& configuration, const Runtime& ru
 }
 
 Result<void> run_components(Configuration& configuration, stream::Broker& broker,
-                            std::size_t descriptors, const StopSignals& signals) {
-  Logger& logger = *configuration.broker.logger;
+                            const std::shared_ptr<ServerLogger>& log, std::size_t descriptors,
+                            const StopSignals& signals) {
+  Logger& logger = *log;
   const bool in_cluster = configuration.cluster.is_on();
   auto security = configuration.security.open(broker, configuration.broker.logger);
   if (!security) return security.error();
@@ -131,7 +132,10 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   Runtime runtime{broker, *std::move(security), configuration.broker.logger, descriptors / 2};
   for (const auto& component : configuration.components)
     if (auto started = component->start(runtime); !started) return started;
-  if (runtime.add_metrics) runtime.add_metrics(certificate_metrics);
+  if (runtime.add_metrics) {
+    runtime.add_metrics(certificate_metrics);
+    runtime.add_metrics([log] { return log->metrics(); });
+  }
   if (in_cluster)
     if (auto joined = await_cluster(configuration, runtime, signals); !joined) return joined;
   if (!signals.requested()) report(logger, LogLevel::info, "ready");
@@ -143,8 +147,9 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   return {};
 }
 
-Result<void> run_server(const std::filesystem::path& directory, Configuration& configuration) {
-  Logger& logger = *configuration.broker.logger;
+Result<void> run_server(const std::filesystem::path& directory, Configuration& configuration,
+                        const std::shared_ptr<ServerLogger>& log) {
+  Logger& logger = *log;
   tune_allocator(configuration.broker);
   const auto descriptors = raise_descriptor_limit();
   if (!descriptors) return descriptors.error();
@@ -158,10 +163,13 @@ Result<void> run_server(const std::filesystem::path& directory, Configuration& c
     report(logger, LogLevel::warn, "unknown_variable", {{"name", name}});
   for (const auto& [key, reading] : configuration.settings.ambiguities())
     report(logger, LogLevel::warn, "ambiguous_setting", {{"name", key}, {"reading", reading}});
+  for (const auto& [topic, setting] : configuration.dropped_declarations)
+    report(logger, LogLevel::warn, "declared_setting_dropped",
+           {{"topic", topic}, {"setting", setting}, {"advice", dropped_declaration_advice}});
 
   auto broker = open_unless_stopped(directory, configuration, signals);
   if (!broker) return broker.error();
-  Result<void> ran = run_components(configuration, *broker, *descriptors, signals);
+  Result<void> ran = run_components(configuration, *broker, log, *descriptors, signals);
   hand_over_leadership(*broker);
   std::for_each(configuration.components.rbegin(), configuration.components.rend(),
                 [](const auto& component) { component->stop(); });
@@ -185,13 +193,17 @@ Exit run_serve(ServeCommand& command) {
   if (command.print_config) {
     for (const auto& [key, reading] : configuration.settings.ambiguities())
       complain(fmt::format("warning: {}: {}", key, reading));
+    for (const auto& [topic, setting] : configuration.dropped_declarations)
+      complain(fmt::format("warning: topic '{}' loses {}: {}", topic, setting,
+                           dropped_declaration_advice));
     Output output;
     output.lines(configuration.to_json());
     return output.finish(Exit::ok);
   }
   const auto logger = make_server_logger(configuration.log_format, configuration.log_level);
   configuration.broker.logger = logger;
-  const Result<void> served = run_server(command.directory, configuration);
+  const Result<void> served = run_server(command.directory, configuration, logger);
+  const bool is_written = logger->flush();
   if (served) return Exit::ok;
   const Error& error = served.error();
   // The usual advice for damage is not safe for one node of a cluster.
@@ -199,7 +211,8 @@ Exit run_serve(ServeCommand& command) {
   const std::string message = has_peers ? error.message() : explain(error);
   if (configuration.log_format == LogFormat::json) {
     report(*logger, LogLevel::error, "failed", {{"error", message}});
-  } else {
+    if (is_written) logger->flush();
+  } else if (is_written) {  // otherwise this would block
     complain(message);
   }
   return error == stream::Errc::invalid_config ? Exit::usage : exit_for(error);

@@ -1,14 +1,16 @@
 #include "server_log.hpp"
 
-#include <spdlog/logger.h>
-#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/pattern_formatter.h>
+#include <unistd.h>
 
+#include <mutex>
 #include <variant>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "../terminal.hpp"
+#include "line_queue.hpp"
 
 namespace varve::cli::serve {
 namespace {
@@ -26,31 +28,61 @@ std::string text_literal(const LogValue& value) {
   return is_plain ? std::string(*text) : json_literal(value);
 }
 
-class ServerLogger final : public Logger {
+// Any thread.
+class LineFormatter {
  public:
-  ServerLogger(LogFormat format, LogLevel level)
+  explicit LineFormatter(LogFormat format)
       : format_(format),
-        level_(level),
-        out_("varve", std::make_shared<spdlog::sinks::stderr_sink_mt>()) {
-    out_.set_pattern(format == LogFormat::json ? R"({"time":"%Y-%m-%dT%H:%M:%S.%eZ",%v})"
-                                               : "%Y-%m-%dT%H:%M:%S.%eZ %v",
-                     spdlog::pattern_time_type::utc);
+        pattern_(format == LogFormat::json ? R"({"time":"%Y-%m-%dT%H:%M:%S.%eZ",%v})"
+                                           : "%Y-%m-%dT%H:%M:%S.%eZ %v",
+                 spdlog::pattern_time_type::utc) {}
+
+  // The level is part of the text, so that it has varve's names.
+  std::string line_of(const LogEvent& event) {
+    const std::string fields = format_event(format_, event);
+    spdlog::memory_buf_t line;
+    const std::lock_guard lock(mutex_);
+    pattern_.format({"", spdlog::level::info, fields}, line);
+    return {line.data(), line.size()};
   }
 
+ private:
+  const LogFormat format_;
+  std::mutex mutex_;
+  spdlog::pattern_formatter pattern_;
+};
+
+class QueuedLogger final : public ServerLogger {
+ public:
+  QueuedLogger(LogFormat format, LogLevel level)
+      : level_(level),
+        formatter_(std::make_shared<LineFormatter>(format)),
+        lines_(STDERR_FILENO, queue_bytes, [formatter = formatter_](std::uint64_t count) {
+          const LogField fields[] = {{"count", static_cast<std::int64_t>(count)}};
+          return formatter->line_of({LogLevel::warn, "log_lines_dropped", fields});
+        }) {}
+
   LogLevel level() const noexcept override { return level_; }
-  // The level is part of the text, so that it has varve's names.
-  void log(const LogEvent& event) override { out_.info("{}", format_event(format_, event)); }
+  void log(const LogEvent& event) override { lines_.push(formatter_->line_of(event)); }
+  bool flush() override { return lines_.flush(std::chrono::seconds(2)); }
+  std::string metrics() const override {
+    return fmt::format(
+        "# HELP {0} Log lines that standard error did not accept\n# TYPE {0} counter\n{0} {1}\n",
+        "varve_server_log_lines_dropped_total", lines_.dropped());
+  }
 
  private:
-  LogFormat format_;
-  LogLevel level_;
-  spdlog::logger out_;
+  static constexpr std::size_t queue_bytes = std::size_t{1} << 20;
+
+  const LogLevel level_;
+  const std::shared_ptr<LineFormatter> formatter_;
+  LineQueue lines_;
 };
 
 }  // namespace
 
-std::shared_ptr<Logger> make_server_logger(LogFormat format, LogLevel level) {
-  return std::make_shared<ServerLogger>(format, level);
+std::shared_ptr<ServerLogger> make_server_logger(LogFormat format, LogLevel level) {
+  return std::make_shared<QueuedLogger>(format, level);
 }
 
 std::string format_event(LogFormat format, const LogEvent& event) {

@@ -32,7 +32,19 @@ Result<void> set_declared(stream::DeclaredTopic& topic, const std::string& name,
   return {};
 }
 
-Result<void> add_declaration(stream::DeclaredTopics& topics, const std::string& declaration) {
+void note_dropped(const std::string& name, const stream::DeclaredTopic& earlier,
+                  const stream::DeclaredTopic& later, DroppedDeclarations& dropped) {
+  if (earlier.partitions > 0 && later.partitions <= 0)
+    dropped.emplace_back(name, fmt::format("partitions={}", earlier.partitions));
+  if (earlier.replicas > 0 && later.replicas <= 0)
+    dropped.emplace_back(name, fmt::format("replicas={}", earlier.replicas));
+  for (const auto& [setting, value] : earlier.settings)
+    if (!later.settings.contains(setting))
+      dropped.emplace_back(name, fmt::format("{}={}", setting, value));
+}
+
+Result<void> add_declaration(stream::DeclaredTopics& topics, DroppedDeclarations& dropped,
+                             const std::string& declaration) {
   const auto refuse = [&](const std::string& why) {
     return bad_value(declaration, "is not NAME[:PARTITIONS[:REPLICAS]][:SETTING=VALUE]...: " + why +
                                       "; topics are separated by ';'");
@@ -55,7 +67,9 @@ Result<void> add_declaration(stream::DeclaredTopics& topics, const std::string& 
                                   without_blanks(part.substr(equals + 1)));
     if (!set) return refuse(set.error().context());
   }
-  topics[without_blanks(name)] = std::move(topic);
+  name = without_blanks(name);
+  note_dropped(name, topics[name], topic, dropped);
+  topics[name] = std::move(topic);
   return {};
 }
 
@@ -80,10 +94,11 @@ Result<std::string> topic_setting_text(const std::string& name, const std::strin
   return given;
 }
 
-void add_topic_declarations(Settings& settings, stream::DeclaredTopics& topics) {
-  const auto set = [&topics](const Value& value) -> Result<void> {
+void add_topic_declarations(Settings& settings, stream::DeclaredTopics& topics,
+                            DroppedDeclarations& dropped) {
+  const auto set = [&topics, &dropped](const Value& value) -> Result<void> {
     for (const std::string& item : items_of(value))
-      if (auto added = add_declaration(topics, item); !added) return added;
+      if (auto added = add_declaration(topics, dropped, item); !added) return added;
     return {};
   };
   const auto get = [&topics] {

@@ -24,6 +24,13 @@ class DeclaredTopics(unittest.TestCase):
             self.assertEqual([one["setting"] for one in server.events("declared_topic_differs")],
                              ["partitions", "retention.ms"])
 
+    def test_a_second_declaration_names_what_it_drops(self):
+        first = "a:3:cleanup.policy=compact:retention.ms=1"
+        with Server(arguments=["--topic", first, "--topic", "a:6:retention.ms=2"]) as server:
+            self.assertEqual([(one["topic"], one["setting"])
+                              for one in server.events("declared_setting_dropped")],
+                             [("a", "cleanup.policy=compact")])
+
     def test_a_deleted_one_returns_with_its_declaration(self):
         with Server(arguments=["--topic", "a:2:retention.ms=7d"]) as server:
             admin = make_admin(server.address)
