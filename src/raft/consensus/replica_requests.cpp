@@ -12,9 +12,11 @@ namespace varve::inline v0::raft {
 std::optional<Error> Replica::refusal() const {
   if (failure_) return Error(Errc::failed, failure_->message());
   if (!leads()) return leaders_.not_leader();
-  if (writes_.disk_is_full())
+  if (writes_.disk_is_full()) {
+    const std::string why = writes_.shortage().empty() ? "its disk is full" : writes_.shortage();
     return Error(Errc::no_space,
-                 "the leader's disk is full and it is transferring leadership; try again");
+                 "the leader cannot write (" + why + ") and is transferring leadership; try again");
+  }
   if (commits_stalled()) return Error(Errc::no_space, no_majority);
   return std::nullopt;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "raft/consensus/entries.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -99,6 +100,7 @@ void WriteQueue::finish(Job& job) {
   if (!job.result) {
     if (job.result.error() != Errc::no_space) return control_.fail(job.result.error());
     disk_is_full_ = true;
+    if (!detail::guarded([&] { shortage_ = job.result.error().context(); })) shortage_.clear();
     retry_at_ms_ = host_.now_ms() + full_disk_retry_ms;
     return listener_.on_disk_full();
   }

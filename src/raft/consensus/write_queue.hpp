@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "raft/consensus/state_store.hpp"
@@ -53,6 +54,8 @@ class WriteQueue {
   bool has_job() const noexcept { return job_ != nullptr; }
   std::uint64_t job_age_ms() const { return job_ != nullptr ? host_.now_ms() - job_since_ms_ : 0; }
   bool disk_is_full() const noexcept { return disk_is_full_; }
+  // What was lacking then, which may also be memory or descriptors. Empty if it is not known.
+  const std::string& shortage() const noexcept { return shortage_; }
   bool has_appended() const noexcept { return has_appended_; }  // ever
 
  private:
@@ -96,6 +99,7 @@ class WriteQueue {
   std::uint64_t job_since_ms_ = 0;
   std::uint64_t retry_at_ms_ = 0;  // 0: the job is running
   bool disk_is_full_ = false;
+  std::string shortage_;
   bool has_appended_ = false;
 };
 
