@@ -53,6 +53,7 @@ struct Acceptor::Impl {
     auto counted = context.service->direct().count_connection();
     if (exceeded_limit(peer.address()) != nullptr) forget_closed();
     if (const char* const limit = exceeded_limit(peer.address())) {
+      context.service->direct().note_refused_connection(limit, exceeded_total() == nullptr);
       const std::string from = net::to_text(peer);
       return context.report(LogLevel::warn, "grpc_connection_refused",
                             {{"peer", from}, {"reason", limit}});
@@ -65,12 +66,17 @@ struct Acceptor::Impl {
     adopt(acceptor.native_handle(), socket.release());
   }
 
-  const char* exceeded_limit(const asio::ip::address& host) const {
-    const Limits& limits = context.options.limits;
-    if (connections.size() >= limits.connections_max) return "too many connections";
+  const char* exceeded_total() const {
+    if (connections.size() >= context.options.limits.connections_max) return "too many connections";
     if (connections.size() >= net::SharedDescriptors::connections_min &&
         context.service->direct().has_excess_connections())
       return net::SharedDescriptors::refusal;
+    return nullptr;
+  }
+
+  const char* exceeded_limit(const asio::ip::address& host) const {
+    if (const char* const total = exceeded_total()) return total;
+    const Limits& limits = context.options.limits;
     if (limits.connections_per_host_max == 0) return nullptr;
     const auto from_host = std::ranges::count_if(
         connections, [&](const auto& entry) { return entry.second.host == host; });

@@ -6,6 +6,7 @@
 #include "http/gateway.hpp"
 #include "http/http_connection.hpp"
 #include "net/address.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "varve/detail/base/dispose.hpp"
 
 namespace varve::inline v0::http {
@@ -59,7 +60,7 @@ Result<void> check_options(const ServerOptions& options) {
 Result<Server> Server::start(stream::Broker& broker, const ServerOptions& options) {
   auto impl = start_gateway<Impl>(broker, "http", options);
   if (!impl) return impl.error();
-  broker.service()->direct().watch_disk();
+  stream::watch_findings(*broker.service());
   return Server(*std::move(impl));
 }
 

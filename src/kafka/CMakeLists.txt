@@ -51,6 +51,7 @@ set(sources
     server.cpp
     settings.cpp
     share_sessions.cpp
+    shared_address.cpp
     statistics.cpp
     throttle.cpp
     trace.cpp

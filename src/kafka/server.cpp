@@ -5,18 +5,22 @@
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "kafka/client_quotas.hpp"
 #include "kafka/connection_set.hpp"
 #include "kafka/context.hpp"
 #include "kafka/settings.hpp"
+#include "kafka/shared_address.hpp"
 #include "net/address.hpp"
 #include "net/listener.hpp"
 #include "net/socket.hpp"
 #include "net/tls_watch.hpp"
 #include "options/checks.hpp"
+#include "stream/base/finding_board.hpp"
 #include "stream/base/memory_shares.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
@@ -84,6 +88,7 @@ class Server::Impl {
     // An empty host stands for that of the node's cluster address.
     context_.service->catalog().advertise(options.listener_name,
                                           net::join_address(advertised_.host, port));
+    watch_address(port);
     if (security.access) context_.worker = std::make_unique<common::Worker>("varve-kafka-acl");
     context_.matcher = std::make_unique<common::Worker>("varve-kafka-re");
     context_.searcher = std::make_unique<stream::Searcher>(
@@ -101,6 +106,7 @@ class Server::Impl {
       io_.stop();
     }
     thread_ = nullptr;
+    address_finding_.reset();
     context_.mailbox->close();
     if (context_.worker) context_.worker->stop();
     if (context_.matcher) context_.matcher->stop();
@@ -138,6 +144,17 @@ class Server::Impl {
     }
   }
 
+  void watch_address(std::uint16_t port) {
+    const OwnAddress own{context_.options.listener_name, advertised_.host, port,
+                         listener_.endpoint().address().to_string(), listener_.endpoint().port()};
+    stream::FindingBoard* const board = context_.service->finding_board();
+    if (board == nullptr) return;
+    address_finding_.emplace(*board, [this, own](stream::Findings& all) {
+      if (const auto view = context_.service->catalog().cluster())
+        add_shared_address_finding(*view, own, all);
+    });
+  }
+
   void run_mail() {
     for (Mailbox::Job& job : context_.mailbox->take()) std::exchange(job, nullptr)();
   }
@@ -167,6 +184,7 @@ class Server::Impl {
   asio::steady_timer drain_timer_{io_};
   AdvertisedAddress advertised_;
   std::string address_;
+  std::optional<stream::FindingSource> address_finding_;
   std::mutex stop_mutex_;
   bool stopped_ = false;
   std::unique_ptr<detail::ServiceThread> thread_;
@@ -181,7 +199,7 @@ Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
   try {
     auto impl = std::make_unique<Impl>(broker.service(), std::move(options));
     VARVE_TRY(impl->listen());
-    broker.service()->direct().watch_disk();
+    stream::watch_findings(*broker.service());
     return Server(std::move(impl));
   } catch (const std::system_error& error) {  // no descriptor or thread is left
     return net::to_error(error.code(), "start the Kafka server");

@@ -2,6 +2,7 @@
 
 #include <limits>
 
+#include "stream/base/outcomes.hpp"
 #include "stream/share/share_session.hpp"
 
 namespace varve::inline v0::kafka {
@@ -42,9 +43,15 @@ ShareSessions::Current ShareSessions::advance(const Step& step, const Session& c
   if (entries_.size() <= sessions_max && partition_count_ <= sessions_max * partitions_per_session)
     return {{}, entry.session, {entry.partitions.begin(), entry.partitions.end()}};
   erase(found)->close({}, [](const auto&) {});
-  return {{stream::Errc::share_session_limit_reached,
-           "there are too many share sessions, or partitions in them; raise "
-           "kafka.share_sessions_max"}};
+  const stream::Status refusal{
+      stream::Errc::share_session_limit_reached,
+      "there are too many share sessions, or partitions in them; raise kafka.share_sessions_max"};
+  if (stream::Outcomes* const outcomes = service_.direct().outcomes())
+    outcomes->note({.name = "share sessions",
+                    .failing = stream::checks::limit_reached,
+                    .remedy = "raise the limit, or stop some share consumers"},
+                   stream::FindingScope(), refusal);
+  return {refusal};
 }
 
 void ShareSessions::disconnected(const Session& connection) {

@@ -71,7 +71,10 @@ void Listener::accept() {
   acceptor_.async_accept(
       [this, accepting](const asio::error_code& error, asio::ip::tcp::socket socket) {
         if (closed_) return;
-        if (error) return accept_later(accepting);  // usually out of descriptors
+        if (error) {  // usually out of descriptors
+          if (const auto& note = options_.descriptors.note_refusal) note(error.message(), false);
+          return accept_later(accepting);
+        }
         StreamOptions own = options_.stream;
         if (options_.descriptors.take) own.held = options_.descriptors.take();
         const auto stream = std::make_shared<Stream>(std::move(socket), tls_().get(), own);
@@ -98,7 +101,7 @@ bool Listener::within_host_limit(const Stream& newcomer) {
     return entry.host == host;
   };
   return make_room(options_.connections_per_host_max, same_host, newcomer,
-                   "there are too many connections from this host");
+                   "there are too many connections from this host", /*is_of_host=*/true);
 }
 
 bool Listener::within_total_limits(const Stream& newcomer) {
@@ -117,7 +120,7 @@ bool Listener::within_total_limits(const Stream& newcomer) {
 
 // Returns whether the newcomer may stay. Unauthenticated peers must not keep out the others.
 bool Listener::make_room(std::size_t limit, const std::function<bool(const Entry&)>& counts,
-                         const Stream& newcomer, const char* why) {
+                         const Stream& newcomer, const char* why, bool is_of_host) {
   if (limit == 0 || connections_.size() < limit) return true;
   std::size_t count = 0;
   std::shared_ptr<Stream> victim;
@@ -135,7 +138,10 @@ bool Listener::make_room(std::size_t limit, const std::function<bool(const Entry
   }
   if (count < limit) return true;
   refused_((victim ? *victim : newcomer).remote(), why);
-  if (!victim) return false;
+  if (!victim) {
+    if (const auto& note = options_.descriptors.note_refusal) note(why, is_of_host);
+    return false;
+  }
   std::erase(waiting_, victim);
   victim->close("");
   return true;

@@ -76,7 +76,7 @@ class Listener {
   bool within_host_limit(const Stream& newcomer);
   bool within_total_limits(const Stream& newcomer);
   bool make_room(std::size_t limit, const std::function<bool(const Entry&)>& counts,
-                 const Stream& newcomer, const char* why);
+                 const Stream& newcomer, const char* why, bool is_of_host = false);
   void start_handshakes();
   void start_handshake(const std::shared_ptr<Stream>& stream);
 

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <string_view>
 
 namespace varve::inline v0::net {
 
@@ -16,12 +17,17 @@ struct SharedDescriptors {
   // `service` is a stream::Service that outlives the listener.
   static SharedDescriptors of(auto& service) {
     return {[&node = service.direct()] { return node.count_connection(); },
-            [&node = service.direct()] { return node.has_excess_connections(); }};
+            [&node = service.direct()] { return node.has_excess_connections(); },
+            [&node = service.direct()](std::string_view why, bool is_of_host) {
+              node.note_refused_connection(why, is_of_host);
+            }};
   }
 
   // Both are empty if there is no such limit. A connection counts while the result of take() lives.
   std::function<std::shared_ptr<void>()> take{};
   std::function<bool()> is_overdrawn{};
+  // Is told why a client was turned away, at this limit or another one. May be empty.
+  std::function<void(std::string_view why, bool is_of_host)> note_refusal{};
 };
 
 }  // namespace varve::inline v0::net

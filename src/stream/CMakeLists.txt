@@ -49,10 +49,12 @@ set(sources
     base/error.cpp
     base/executor.cpp
     base/finding_board.cpp
+    base/finding_history.cpp
     base/id_budget.cpp
     base/memory_limit.cpp
     base/node_capacity.cpp
     base/metered_storage.cpp
+    base/outcomes.cpp
     base/own_files.cpp
     base/task_group.cpp
     base/timed_store.cpp
@@ -101,6 +103,7 @@ set(sources
     group/offsets_records.cpp
     group/offsets_topic.cpp
     group/target_planner.cpp
+    health/causes.cpp
     health/known_findings.cpp
     health/probes.cpp
     node/disk_eviction.cpp

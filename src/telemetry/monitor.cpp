@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "options/checks.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "telemetry/broker_metrics.hpp"
 #include "telemetry/request_metrics.hpp"
 #include "telemetry/tracer.hpp"
@@ -110,7 +111,7 @@ Result<std::shared_ptr<Monitor>> Monitor::start(stream::Broker& broker, MonitorO
                                       options.logger ? options.logger : service->options().logger);
     if (const auto started = tracer->start(); !started) return started.error();
   }
-  service->direct().watch_disk();
+  stream::watch_findings(*service);
   return std::shared_ptr<Monitor>(
       std::make_shared<BrokerMonitor>(service, options.metrics, std::move(tracer)));
 }

@@ -154,6 +154,13 @@ TEST_CASE("cluster: the messages of an upgrade keep their encoding", "[formats]"
   check_golden(all, "upgrade_v1.txt");
 }
 
+TEST_CASE("cluster: the question for disk space keeps its encoding", "[formats]") {
+  Samples all;
+  all["ask"] = text(encode_request({{}, message::AskSpace{}}));
+  all["space"] = text(encode_response(Response<stream::DiskSpace>{{}, {2, 1}}));
+  check_golden(all, "space_v1.txt");
+}
+
 TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
   check_golden(make_samples(), "control_v1.txt");
 }

@@ -156,7 +156,10 @@ TEST_CASE("health: every node has the findings of the others", "[health]") {
   slot.set({finding});
   finding.node = 2;
   finding.cause = "node 2: cause";
-  CHECK(comes_true([&] { return findings() == stream::Findings{finding}; }));
+  REQUIRE(comes_true([&] { return findings().size() == 1; }));
+  stream::Finding received = findings().at(0);
+  received.age = {};
+  CHECK(received == finding);
   slot.clear();
   CHECK(comes_true([&] { return findings().empty(); }));
 }
@@ -201,15 +204,20 @@ TEST_CASE("health: a store that hangs is a finding", "[health]") {
     }
     std::function<void()> meanwhile;
   };
-  stream::FindingBoard board;
+  const auto outcomes = std::make_shared<stream::Outcomes>();
+  const auto findings = [&] {
+    stream::Findings all;
+    outcomes->report(all);
+    return all;
+  };
   const auto hung = std::make_shared<HungStore>();
   hung->meanwhile = [&] {
-    REQUIRE(comes_true([&] { return !board.collect().empty(); }));
-    CHECK(board.collect().at(0).check == "store-hung");
+    REQUIRE(comes_true([&] { return !findings().empty(); }));
+    CHECK(findings().at(0).check == "store-hung");
   };
-  const auto store = stream::make_timed_store(hung, board);
+  const auto store = stream::make_timed_store(hung, outcomes);
   CHECK(store->remove("key", {}));
-  CHECK(board.collect().empty());
+  CHECK(findings().empty());
 }
 
 TEST_CASE("health: a node that has just stopped gets no new replica", "[health]") {

@@ -39,12 +39,14 @@ TEST_CASE("diagnosis: an idle broker finds that its disk has failed", "[stream][
   CHECK(checks_found(rig) == Strings{"disk-failed"});
   CHECK(checks_known(rig) == Strings{"disk-failed"});
   CHECK(own_health(rig) == Health::disk_failed);
+  CHECK_THAT(why_not_ready(rig.service()), Catch::Contains("disk-failed"));
 
   // Nothing asks for a probe from here on.
-  rig.service().direct().watch_disk();
+  watch_findings(rig.service());
   rig.volume->fill_disk();
   CHECK(comes_true([&] { return checks_known(rig) == Strings{"disk-full"}; }));
   CHECK(own_health(rig) == Health::disk_full);
+  CHECK(why_not_ready(rig.service()).empty());
   rig.volume->clear_faults();
   CHECK(comes_true([&] { return checks_known(rig).empty(); }));
   CHECK(own_health(rig) == Health::up);

@@ -56,6 +56,7 @@ TEST_CASE("journal: a broker continues after its sync has failed") {
   rig.volume->folder("_journal")->inject({.ops = {StorageOp::sync}});
   for (const char* value : {"f", "g"})
     REQUIRE(rig.produce(batch_of({values.emplace_back(value)})).status.ok());
+  CHECK(known_findings(rig.service()).at(0).check == "journal-damaged");
   rig.cut_power();
   CHECK(rig.read() == values);
 }

@@ -17,6 +17,9 @@ using Findings = std::vector<Finding>;
 Json finding_json(const Finding& finding);
 // Two lines of text.
 void print_finding(Report& report, const Finding& finding);
+bool is_consequence(const Finding& finding, const Finding& cause);
+// One line, below those of its cause.
+void print_consequence(Report& report, const Finding& finding);
 
 // By topic. Nullopt if the broker does not tell, as releases before 0.4. `with_probes` adds the
 // checks that make it send requests to all leaders and the coordinator.

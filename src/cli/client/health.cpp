@@ -1,5 +1,6 @@
 // varve health: prints the broker's diagnosis, and what only a client can see.
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -22,17 +23,36 @@ struct HealthRequest {
   bool detailed_exit = false;
 };
 
+// Why `probe` does not reach that node of the cluster, or empty. Releases before 0.5 do not tell
+// their node id.
+std::string address_problem(const Connection& probe, std::int32_t node,
+                            const wire::MetadataResponse& cluster) {
+  const std::string address = probe.broker_list();
+  const auto client = WireClient::connect(probe);
+  wire::MetadataRequest of_no_topic;
+  of_no_topic.topics.emplace();
+  const auto there = client.has_value() ? (*client)->call(of_no_topic, 4) : client.error();
+  if (!there) return fmt::format("cannot connect to node {} at {}", node, address);
+  if (there->cluster_id != cluster.cluster_id)
+    return fmt::format("node {} advertises {}, but a broker of another cluster answers there", node,
+                       address);
+  const auto status = (*client)->call(wire::VarveStatusRequest{}, 0);
+  if (!status || status->node.value_or(node) == node) return {};
+  return fmt::format("node {} advertises {}, but node {} answers there", node, address,
+                     status->node.value_or(node));
+}
+
 class HealthReport {
  public:
   explicit HealthReport(const HealthRequest& request) : request_(request), report_(request.json) {}
 
   Exit run(const Connection& connection) {
     const Result<bool> started = await_broker_start(connection);
-    const std::string outage = cluster_outage(connection);
-    if (!outage.empty()) add_error("unavailable", outage);
-    if (started.has_value() || outage.empty())
-      if (const auto asked = ask(connection, outage.empty()); !asked)
-        add_error("incomplete", asked.error().context());
+    outage_ = cluster_outage(connection);
+    const Result<void> asked =
+        started.has_value() || outage_.empty() ? ask(connection, outage_.empty()) : Result<void>();
+    add_outage();
+    if (!asked) add_error("incomplete", asked.error().context());
     if (is_clean_ && !report_.json()) report_.line("healthy");
     report_.end_with(exit_);
     return report_.finish({});
@@ -42,13 +62,18 @@ class HealthReport {
   Result<void> ask(const Connection& connection, bool is_available) {
     const auto client = WireClient::connect(connection);
     if (!client.has_value()) return client.error();
-    const auto nodes = (*client)->call(wire::VarveHealthRequest{false}, 0);
+    const auto nodes = (*client)->call(wire::VarveHealthRequest{.of_both = true}, 0);
     if (!nodes) {
       if (detail::cause_of(nodes.error()) != detail::Cause::connection_closed) return nodes.error();
       // A node that stops closes the connection, and a release before 0.3 always does.
       if (!std::exchange(was_closed_, true)) return ask(connection, is_available);
       return ask_older(connection) ? Result<void>() : nodes.error();
     }
+    if (nodes->has_diagnosis) {
+      outage_.clear();
+      is_available = std::ranges::count(nodes->findings, "unavailable", &Finding::check) == 0;
+    }
+    add_outage();
     VARVE_CLI_TRY(add_all(*nodes));
     if (!nodes->has_diagnosis) add_outdated();
     if (!is_available) return {};
@@ -56,7 +81,7 @@ class HealthReport {
     of_no_topic.topics.emplace();
     const auto metadata = (*client)->call(of_no_topic, 4);
     if (!metadata) return metadata.error();
-    check_addresses(connection, *metadata);
+    check_addresses(connection, *metadata, nodes->findings);
     auto data = (*client)->call(wire::VarveHealthRequest{.of_data = true, .of_both = true}, 0);
     if (!data)
       return broker_error(
@@ -71,6 +96,11 @@ class HealthReport {
              });
     });
     return add_all(*data);
+  }
+
+  // For a broker that does not tell its findings.
+  void add_outage() {
+    if (!outage_.empty()) add_error("unavailable", std::exchange(outage_, {}));
   }
 
   void add_outdated() {
@@ -99,18 +129,22 @@ class HealthReport {
     check("under-replicated", [](const Partition& one) {
       return one.leader >= 0 && one.in_sync.size() < one.replicas.size();
     });
-    check_addresses(connection, *metadata);
+    check_addresses(connection, *metadata, {});
     return {};
   }
 
-  void check_addresses(const Connection& connection, const wire::MetadataResponse& metadata) {
+  void check_addresses(const Connection& connection, const wire::MetadataResponse& metadata,
+                       const Findings& shown) {
     Connection probe = for_probes(connection);
     for (const auto& broker : metadata.brokers) {
+      const auto is_same = [&](const Finding& one) {
+        return one.check == "unreachable" && one.node == broker.id;
+      };
+      if (std::ranges::any_of(shown, is_same)) continue;
       probe.brokers = {{broker.host, std::to_string(broker.port)}};
-      if (WireClient::connect(probe).has_value()) continue;
-      add({true, "unreachable",
-           fmt::format("cannot connect to node {} at {}", broker.id, probe.broker_list()),
-           "check its --advertise, its certificate and the network", broker.id});
+      if (std::string problem = address_problem(probe, broker.id, metadata); !problem.empty())
+        add({true, "unreachable", std::move(problem),
+             "check its --advertise, its certificate and the network", broker.id});
     }
   }
 
@@ -126,7 +160,14 @@ class HealthReport {
   }
 
   void add(const Finding& finding) {
-    report_.json() ? report_.item(finding_json(finding), "") : print_finding(report_, finding);
+    if (report_.json()) {
+      report_.item(finding_json(finding), "");
+    } else if (cause_ && is_consequence(finding, *cause_)) {
+      print_consequence(report_, finding);
+    } else {
+      print_finding(report_, finding);
+      cause_ = finding;
+    }
     report_.flush();
     is_clean_ = false;
     if (!finding.is_error) return;
@@ -136,6 +177,8 @@ class HealthReport {
 
   const HealthRequest& request_;
   Report report_;
+  std::string outage_;            // that is yet to be shown
+  std::optional<Finding> cause_;  // the last one that was printed in full
   bool is_clean_ = true;
   bool was_closed_ = false;
   Exit exit_ = Exit::ok;

@@ -137,6 +137,8 @@ class Agent {
               const Respond<NodeConditions>& done);
   void handle(const std::string& from, const message::AskReport& ask,
               const Respond<NodeReport>& done);
+  void handle(const std::string& from, const message::AskSpace& ask,
+              const Respond<stream::DiskSpace>& done);
   void handle(const std::string& from, const message::CheckStop& check,
               const Respond<StopExplanation>& done);
   void handle(const std::string& from, const message::AskVersion& ask,

@@ -279,6 +279,11 @@ void Agent::handle(const std::string& /*from*/, const message::AskReport& ask,
   ask.examine ? examiner_.examine(reply) : reply({gossip_.condition(core_.self())});
 }
 
+void Agent::handle(const std::string& /*from*/, const message::AskSpace& /*ask*/,
+                   const Respond<stream::DiskSpace>& done) {
+  done({{}, gossip_.condition(core_.self()).space});
+}
+
 void Agent::handle(const std::string& /*from*/, const message::CheckStop& check,
                    const Respond<StopExplanation>& done) {
   check.reserve ? examiner_.reserve_stop(check.node, done) : examiner_.check_stop(check.node, done);

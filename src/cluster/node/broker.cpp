@@ -5,6 +5,7 @@
 #include "cluster/node/cluster_node.hpp"
 #include "cluster/node/start/startup.hpp"
 #include "cluster/routing/routing_service.hpp"
+#include "stream/health/diagnosis.hpp"
 #include "stream/topic/broker_options.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
@@ -28,6 +29,7 @@ Result<stream::Broker> open_broker(std::shared_ptr<stream::Volume> volume,
   const auto node =
       std::make_shared<ClusterNode>(std::move(volume), std::move(broker), std::move(options));
   VARVE_TRY(node->open());
+  stream::watch_findings(node->direct());
   return stream::Broker(make_routing_service({node, &node->direct()}, node->peers()));
 }
 

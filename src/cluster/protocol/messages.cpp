@@ -81,6 +81,7 @@ void fields(auto& io, message::AskReport& v) { io(v.examine); }
 void fields(auto& io, message::CheckStop& v) { io(v.node, v.reserve); }
 void fields(auto& /*io*/, message::AskVersion& /*v*/) {}
 void fields(auto& /*io*/, message::ListVersions& /*v*/) {}
+void fields(auto& /*io*/, message::AskSpace& /*v*/) {}
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
@@ -230,6 +231,7 @@ VARVE_RESPONSE(ClusterDescription);
 VARVE_RESPONSE(std::vector<PartitionDescription>);
 VARVE_RESPONSE(std::vector<PartitionRecovery>);
 VARVE_RESPONSE(stream::MetadataQuorum);
+VARVE_RESPONSE(stream::DiskSpace);
 VARVE_RESPONSE(raft::Relocation);
 #undef VARVE_RESPONSE
 

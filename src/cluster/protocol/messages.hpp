@@ -290,19 +290,24 @@ struct AskVersion {
 struct ListVersions {
   using Response = ClusterVersions;
 };
+// Release 0.4 refuses the messages from here on.
+struct AskSpace {
+  using Response = stream::DiskSpace;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
 struct Message
-    : common::OneOf<
-          message::Hello, message::Execute, message::Submit, message::Report, message::Discard,
-          message::Elect, message::FetchProducers, message::Probe, message::Describe,
-          message::ListPartitions, message::Recover, message::AskRelease, message::IsAwaited,
-          message::AskRoster, message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
-          message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
-          message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts,
-          message::AskReport, message::CheckStop, message::AskVersion, message::ListVersions> {
+    : common::OneOf<message::Hello, message::Execute, message::Submit, message::Report,
+                    message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                    message::Describe, message::ListPartitions, message::Recover,
+                    message::AskRelease, message::IsAwaited, message::AskRoster,
+                    message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
+                    message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
+                    message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts,
+                    message::AskReport, message::CheckStop, message::AskVersion,
+                    message::ListVersions, message::AskSpace> {
   using OneOf::OneOf;
 };
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "stream/base/watched_request.hpp"
 #include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::cluster::routing {
@@ -110,10 +111,14 @@ void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> d
                               },
                               [&](TicketCall& c) { done(issue(std::move(c))); },
                               [&]<class R>(R& request) {
-                                if constexpr (R::traits.owner == Owner::leader)
+                                if constexpr (R::traits.owner == Owner::leader) {
                                   direct_.send(std::move(request), std::move(done));
-                                else
-                                  coordinator_.send(std::move(request), std::move(done));
+                                } else {
+                                  stream::Sent<R> sent{std::move(request), std::move(done)};
+                                  stream::watch_request(*context_.outcomes,
+                                                        stream::Outcomes::Role::owner, sent);
+                                  coordinator_.send(std::move(sent.request), std::move(sent.done));
+                                }
                               }};
   call.visit(handlers);
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/legacy_error_texts.hpp"
+#include "stream/base/outcomes.hpp"
 
 namespace varve::inline v0::cluster::routing {
 namespace {
@@ -171,6 +172,9 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
       }
       total += result.batches.size();
     }
+    for (std::size_t i = 0; i < results_.size(); ++i)
+      router_.context().outcomes->note(stream::work::reads, request_.partitions[i].from,
+                                       results_[i].status, stream::Outcomes::Role::sender);
     after.reply(done_, std::move(results_));
   }
 

@@ -5,6 +5,7 @@
 
 #include "cluster/routing/append_lanes.hpp"
 #include "cluster/routing/routed_fetch.hpp"
+#include "stream/base/watched_request.hpp"
 
 namespace varve::inline v0::cluster::routing {
 namespace {
@@ -54,19 +55,28 @@ class RoutingService final : public stream::Service {
   stream::DirectService& direct() override { return direct_->direct(); }
 
   void produce(stream::ProduceRequest request, Done<stream::ProduceResult> done) override {
+    stream::watch_request(*router_.context().outcomes, sender, request, done);
     lanes_->produce(std::move(request), std::move(done));
   }
   stream::Cancel fetch(stream::FetchRequest request, Done<stream::FetchResult> done) override {
     return start_routed_fetch(router_, std::move(request), std::move(done));
   }
   void dispatch(stream::LeaderRequest sent) override {
-    sent.visit([this](auto& one) { route(one); });
+    sent.visit([this](auto& one) { watch_and_route(one); });
   }
   void dispatch(stream::CoordinatorRequest sent) override {
-    sent.visit([this](auto& one) { route(one); });
+    sent.visit([this](auto& one) { watch_and_route(one); });
   }
 
  private:
+  static constexpr stream::Outcomes::Role sender = stream::Outcomes::Role::sender;
+
+  template <class R>
+  void watch_and_route(Sent<R>& sent) {
+    stream::watch_request(*router_.context().outcomes, sender, sent);
+    route(sent);
+  }
+
   template <class R>
   void route(Sent<R>& sent, Router::Policy policy = policy_for(R::traits.patience)) {
     Target target;

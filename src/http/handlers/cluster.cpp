@@ -20,6 +20,7 @@ Json node_or_null(std::int32_t node) { return node < 0 ? Json(nullptr) : Json(no
 Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
   Json endpoints = Json::object();
   for (const auto& [listener, address] : node.endpoints) endpoints[listener] = address;
+  const auto size_or_null = [](std::int64_t size) { return size < 0 ? Json(nullptr) : Json(size); };
   const bool is_known = node.release.level != 0;
   return {{"id", node.id},
           {"address", node.address},
@@ -31,6 +32,8 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
           {"health_reason", node.condition.reason},
           {"version", is_known ? Json(node.release.version) : Json(nullptr)},
           {"protocol_level", is_known ? Json(node.release.level) : Json(nullptr)},
+          {"disk_bytes", size_or_null(node.condition.space.total_bytes)},
+          {"disk_available_bytes", size_or_null(node.condition.space.usable_bytes)},
           {"replicas", load.replicas},
           {"leaders", load.leaders},
           {"replicas_out_of_sync", load.out_of_sync},

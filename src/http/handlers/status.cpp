@@ -19,11 +19,17 @@ Json finding_json(const stream::Finding& finding) {
   Json json = {{"severity", std::string(stream::to_text(finding.severity))},
                {"check", finding.check},
                {"problem", finding.cause},
-               {"remedy", finding.remedy}};
+               {"remedy", finding.remedy},
+               {"age_ms", finding.age.count()}};
   if (finding.node >= 0) json["node"] = finding.node;
   if (!finding.scope.topic.empty()) json["topic"] = finding.scope.topic;
   if (finding.scope.partition >= 0) json["partition"] = finding.scope.partition;
   if (!finding.scope.group.empty()) json["group"] = finding.scope.group;
+  if (const auto& cause = finding.caused_by) {
+    Json& link = json["caused_by"] = {{"check", cause->check}};
+    if (cause->node >= 0) link["node"] = cause->node;
+    if (!cause->topic.empty()) link["topic"] = cause->topic;
+  }
   return json;
 }
 

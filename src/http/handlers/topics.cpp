@@ -28,7 +28,7 @@ bool is_damaged(const stream::PartitionDescription& partition) {
   return partition.status.ok() && !partition.status.message.empty();
 }
 
-Json topic_summary(const stream::Service& service, const stream::TopicMetadata& topic,
+Json topic_summary(const Exchange& exchange, const stream::TopicMetadata& topic,
                    const stream::TopicReplication& replication,
                    std::span<const stream::PartitionDescription> partitions) {
   stream::PartitionDescription sum;
@@ -47,8 +47,9 @@ Json topic_summary(const stream::Service& service, const stream::TopicMetadata& 
   }
   const auto under_replicated =
       std::ranges::count_if(topic.partitions, &stream::PartitionMetadata::under_replicated);
-  const auto settings = stream::resolve_settings(
-      topic.config, service.options(), replication.replicas, service.catalog().topic_overrides());
+  const auto settings =
+      stream::resolve_settings(topic.config, exchange.service().options(), replication.replicas,
+                               exchange.service().catalog().topic_overrides());
   Json summary = {{"name", topic.name},
                   {"id", stream::to_text(topic.id)},
                   {"partition_count", partitions.size()},
@@ -66,6 +67,11 @@ Json topic_summary(const stream::Service& service, const stream::TopicMetadata& 
                   {"partitions_under_replicated", under_replicated},
                   {"partitions_damaged", std::ranges::count_if(partitions, is_damaged)}};
   if (held_back > 0) summary["held_back"] = held_back;
+  if (settings && settings->deletes &&
+      exchange.caller.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
+    summary["retention_ms"] = settings->retention.age.count();
+    summary["retention_bytes"] = settings->retention.bytes;
+  }
   return summary;
 }
 
@@ -96,7 +102,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                         {"is_default", entry.source != stream::ConfigSource::topic},
                         {"help", std::string(entry.help)}});
   }
-  Json detail = topic_summary(exchange.service(), topic, replication, described);
+  Json detail = topic_summary(exchange, topic, replication, described);
   detail["partitions"] = std::move(partitions);
   detail["config"] = std::move(config);
   return detail;
@@ -158,7 +164,7 @@ void list_topics(Exchange& exchange) {
     Json list = Json::array();
     std::span<const stream::PartitionDescription> rest(partitions);
     for (const stream::TopicPtr& topic : topics) {
-      list.push_back(topic_summary(exchange.service(), *topic,
+      list.push_back(topic_summary(exchange, *topic,
                                    stream::describe_replication(exchange.service(), *topic),
                                    rest.first(topic->partitions.size())));
       rest = rest.subspan(topic->partitions.size());

@@ -21,6 +21,11 @@ void set_findings(wire::VarveHealthResponse& response, const stream::Findings& a
     if (!one.scope.topic.empty()) added.topic = one.scope.topic;
     if (one.scope.partition >= 0) added.partition = one.scope.partition;
     if (!one.scope.group.empty()) added.group = one.scope.group;
+    added.age_ms = one.age.count();
+    if (!one.caused_by) continue;
+    added.cause_check = one.caused_by->check;
+    if (one.caused_by->node >= 0) added.cause_node = one.caused_by->node;
+    if (!one.caused_by->topic.empty()) added.cause_topic = one.caused_by->topic;
   }
 }
 
@@ -55,6 +60,8 @@ stream::Findings findings_of_topics(Call& call, const wire::VarveHealthRequest& 
            (!scope.group.empty() &&
             authorize_group(call, Operation::describe, scope.group) != Code::none);
   });
+  // A cause may be about something that the caller must not see.
+  for (stream::Finding& one : all) one.caused_by.reset();
   return all;
 }
 
@@ -63,7 +70,7 @@ stream::Findings findings_of_topics(Call& call, const wire::VarveHealthRequest& 
 void handle(Call& call, wire::VarveStatusRequest& /*request*/,
             wire::VarveStatusResponse& response) {
   if (const auto view = call.catalog().cluster())
-    response = {view->ready, stream::outage_of(*view)};
+    response = {view->ready, stream::outage_of(*view), view->self};
 }
 
 // The findings name topics and groups, as the metrics do for the same permission.

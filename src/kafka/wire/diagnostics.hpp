@@ -7,11 +7,13 @@ namespace varve::inline v0::kafka::wire {
 
 struct VarveStatusResponse {
   bool has_joined = true;
-  String outage{};  // see stream::outage_of()
+  String outage{};              // see stream::outage_of()
+  std::optional<Int32> node{};  // that answers; since release 0.5
   template <class A>
   void io(A& a) {
     a(has_joined), a(outage);
   }
+  void tags(auto visit) { visit(0, node); }
 };
 
 // Like /readyz, it is answered without a login, and before the node has joined its cluster.
@@ -32,11 +34,19 @@ struct VarveHealthResponse {
     std::optional<String> topic{};
     std::optional<Int32> partition{};
     std::optional<String> group{};
+    // Since release 0.5. The cause is the finding with these members; see stream::FindingKey.
+    std::optional<Int64> age_ms{};
+    std::optional<String> cause_check{};
+    std::optional<Int32> cause_node{};
+    std::optional<String> cause_topic{};
     template <class A>
     void io(A& a) {
       a(is_error), a(check), a(problem), a(remedy);
     }
-    void tags(auto visit) { visit(0, node), visit(1, topic), visit(2, partition), visit(3, group); }
+    void tags(auto visit) {
+      visit(0, node), visit(1, topic), visit(2, partition), visit(3, group), visit(4, age_ms);
+      visit(5, cause_check), visit(6, cause_node), visit(7, cause_topic);
+    }
   };
   Code error = Code::none;
   NullableString message{};
@@ -56,7 +66,7 @@ struct VarveHealthRequest {
   bool of_data = false;  // instead of the nodes; it waits for partitions and the coordinator
   // Instead of both, what is known about these. It needs no permission on the cluster.
   std::optional<Array<String>> topics{};
-  std::optional<bool> of_both{};  // with `of_data`: the whole diagnosis, from one moment
+  std::optional<bool> of_both{};  // with `unavailable`; with `of_data`, the whole diagnosis
   template <class A>
   void io(A& a) {
     a(of_data);

@@ -15,6 +15,7 @@ inline constexpr Check node_outdated{"node-outdated", Severity::warning};
 inline constexpr Check upgrade_held{"upgrade-held", Severity::warning};
 inline constexpr Check link_broken{"link-broken", Severity::warning};
 inline constexpr Check clock_skew{"clock-skew", Severity::warning};
+inline constexpr Check limit_reached{"limit-reached", Severity::error};
 inline constexpr Check kept_copies{"kept-copies", Severity::warning};
 
 // Partitions.

@@ -113,10 +113,4 @@ struct PlacePartitionsRequest {
   bool validate_only = false;
 };
 
-// Of the device that holds a node's directory; -1 if unknown.
-struct DiskSpace {
-  std::int64_t total_bytes = -1;
-  std::int64_t usable_bytes = -1;
-};
-
 }  // namespace varve::inline v0::stream

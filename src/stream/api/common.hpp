@@ -80,6 +80,9 @@ struct TopicPartition {
   void fields(auto& io) { io(topic, partition); }
 };
 
+// "partition 2 of 'orders'", or "3 partitions of 'orders', such as partition 2".
+VARVE_EXPORT std::string some_partitions(std::size_t count, const TopicPartition& example);
+
 struct ProducerId {
   std::int64_t id = -1;
   std::int16_t epoch = -1;

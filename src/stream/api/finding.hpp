@@ -2,7 +2,10 @@
 // the checks.
 #pragma once
 
+#include <chrono>
+#include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,8 +25,8 @@ constexpr std::string_view to_text(Severity severity) {
 
 // A kind of finding. Scripts and alerts match its name, so that never changes.
 struct Check {
-  std::string_view name;
-  Severity severity;
+  std::string_view name{};
+  Severity severity = Severity::error;
 };
 
 // What a finding is about. Members that do not apply keep their defaults.
@@ -32,7 +35,17 @@ struct FindingScope {
   std::int32_t partition = -1;
   std::string group{};
 
-  friend bool operator==(const FindingScope&, const FindingScope&) = default;
+  friend auto operator<=>(const FindingScope&, const FindingScope&) = default;
+};
+
+// What stays the same while a finding lasts.
+struct FindingKey {
+  std::string check{};
+  std::int32_t node = -1;
+  std::string topic{};
+  std::string group{};
+
+  friend auto operator<=>(const FindingKey&, const FindingKey&) = default;
 };
 
 struct Finding {
@@ -53,6 +66,16 @@ struct Finding {
   FindingScope scope{};
   std::int32_t node = -1;  // that has the fault, or -1; the diagnosis sets it for a FindingSource
 
+  // The members below are not sent between nodes.
+
+  // How long it has lasted at least. The diagnosis raises it to the time for which it has seen it.
+  std::chrono::milliseconds age{0};
+  // For what a routine change causes too: at a lower age and without a cause, it is a warning.
+  std::chrono::milliseconds grace{0};
+  std::optional<FindingKey> caused_by{};  // a finding that is itself the consequence of none
+  bool stops_serving = false;             // of a FindingSource: its node is not ready
+
+  FindingKey key() const { return {check, node, scope.topic, scope.group}; }
   friend bool operator==(const Finding&, const Finding&) = default;
 };
 using Findings = std::vector<Finding>;

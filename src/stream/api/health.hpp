@@ -41,6 +41,14 @@ constexpr bool sheds_work(Health health) {
   return has_dead_disk(health) || health == Health::disk_full || health == Health::disk_slow;
 }
 
+// Of the device that holds a node's directory; -1 if unknown.
+struct DiskSpace {
+  std::int64_t total_bytes = -1;
+  std::int64_t usable_bytes = -1;
+
+  void fields(auto& io) { io(total_bytes, usable_bytes); }
+};
+
 struct NodeCondition {
   Health health = Health::up;
   std::string reason{};        // for people; empty while it is up
@@ -52,6 +60,7 @@ struct NodeCondition {
   bool is_opening = false;   // it has replicas left to open
   bool is_outdated = false;  // its release reports no findings
   Findings findings{};       // of its parts
+  DiskSpace space{};         // within DiskLimits; see DiskBudget::space()
 
   // A full or slow node still serves reads, and forwards writes.
   bool passes_probes() const {

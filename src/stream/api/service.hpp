@@ -5,6 +5,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "stream/api/catalog.hpp"
@@ -28,6 +29,9 @@ T wait_for(Start&& start) {
 }
 
 class DirectService;
+class FindingBoard;
+class FindingHistory;
+class Outcomes;
 
 // Every member may be called from any thread and, except for close() and ask(), never waits for the
 // disk. Members that return a value read memory only. The others call `done` exactly once, also
@@ -99,9 +103,14 @@ class VARVE_EXPORT DirectService : public Service {
 
   // For the diagnosis. What the parts of this node report:
   virtual Findings own_findings() const { return {}; }
-  // A single broker tests its disk only after one of these. The first is for whatever presents
-  // findings, and keeps them current from now on. The second tests it now; see DiskProber.
-  virtual void watch_disk() {}
+  // These live as long as this object. Only a test's stand-in has none.
+  virtual FindingBoard* finding_board() { return nullptr; }
+  virtual FindingHistory* finding_history() { return nullptr; }
+  virtual Outcomes* outcomes() { return nullptr; }
+  virtual DiskSpace measured_space() const { return {}; }  // see DiskBudget::space()
+  // For watch_findings(): from now on, `review` runs on a worker once a second.
+  virtual void watch(void (* /*review*/)(DirectService&)) {}
+  // A single broker tests its disk only after watch(), and now for this call; see DiskProber.
   virtual void probe_disk(const Done<Findings>& done) { done({}); }
   // `task` must not block. It is dropped if the broker closes first.
   virtual void call_after(Millis /*delay*/, const std::function<void()>& /*task*/) {}
@@ -110,6 +119,8 @@ class VARVE_EXPORT DirectService : public Service {
   // may outlast this object. A server refuses the connection that causes an excess.
   virtual std::shared_ptr<void> count_connection() { return nullptr; }
   virtual bool has_excess_connections() const { return false; }
+  // Reports that a listener has turned away a client at a limit: one of its host, or of all clients.
+  virtual void note_refused_connection(std::string_view /*why*/, bool /*is_of_host*/) {}
 
   // State for the fetches of one client; release it before this object. Null: fetch without it.
   virtual std::shared_ptr<FetchSession> open_fetch_session() { return nullptr; }

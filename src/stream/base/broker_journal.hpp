@@ -4,7 +4,6 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 
 #include "stream/base/finding_board.hpp"
@@ -42,7 +41,8 @@ class VARVE_EXPORT BrokerJournal {
   std::mutex mutex_;
   std::shared_ptr<Journal> journal_;
   std::atomic<bool> is_open_{false};
-  std::optional<FindingSource> damage_;
+  bool is_damaged_ = false;
+  std::shared_ptr<FindingSlot> finding_;  // shared with the journal's logger
 };
 
 }  // namespace varve::inline v0::stream

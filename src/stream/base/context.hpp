@@ -36,6 +36,8 @@ VARVE_EXPORT std::shared_ptr<DiskBudget> make_disk_budget();
 
 class ReadAhead;
 VARVE_EXPORT std::shared_ptr<ReadAhead> make_read_ahead(Context& context);
+class Outcomes;
+VARVE_EXPORT std::shared_ptr<Outcomes> make_outcomes();
 
 class BrokerClock;
 // Replaces system_environment() in `options`. Returns null if they have another one.
@@ -50,6 +52,7 @@ struct Context {
   Executor executor;
   Turns slow_work{executor};  // that can fall due in all partitions at once
   mutable FindingBoard findings{};
+  std::shared_ptr<Outcomes> outcomes = make_outcomes();
   // What all nodes of the cluster support. It never falls once the broker is open.
   std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
   std::shared_ptr<IdBudget> producer_budget = make_producer_budget(*this);

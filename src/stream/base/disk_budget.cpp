@@ -13,6 +13,8 @@ std::shared_ptr<DiskBudget> make_disk_budget() { return std::make_shared<DiskBud
 
 void DiskBudget::update(const Measurement& measured) {
   reserve_ = measured.reserve;
+  capacity_ = measured.capacity;
+  lacks_inodes_ = measured.lacks_inodes;
   volume_end_ = measured.charged + measured.free_on_volume;
   limit_end_ = measured.charged + measured.free_in_limit;
   const std::int64_t left =
@@ -41,6 +43,11 @@ void DiskBudget::charge(std::int64_t size) {
 
 std::int64_t DiskBudget::available() const {
   return std::min(volume_end_.load(), limit_end_.load()) - charged_ - reserve_;
+}
+
+DiskSpace DiskBudget::space() const {
+  if (capacity_ == unlimited) return {};
+  return {capacity_, full_ ? 0 : std::max<std::int64_t>(available(), 0)};
 }
 
 // The last batch may reach into the reserve, so that the disk is then reported as full.

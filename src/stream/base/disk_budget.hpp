@@ -9,9 +9,13 @@
 #include <set>
 #include <string>
 
+#include "stream/api/health.hpp"
 #include "stream/api/holds.hpp"
 
 namespace varve::inline v0::stream {
+
+inline constexpr const char* inode_shortage =
+    "its volume has no free inodes; delete files or topics, or use a volume with more inodes";
 
 // The last measurement, less what the logs have allocated since. Nothing is limited before the first
 // one. All amounts are bytes. Any thread; no member waits for the disk.
@@ -24,6 +28,8 @@ class VARVE_EXPORT DiskBudget {
     std::int64_t free_on_volume = unlimited;
     std::int64_t free_in_limit = unlimited;  // negative above DiskLimits::bytes_max
     std::int64_t reserve = 0;
+    std::int64_t capacity = unlimited;  // the volume's size, or DiskLimits::bytes_max if it is less
+    bool lacks_inodes = false;
   };
   void update(const Measurement& measured);
 
@@ -38,6 +44,10 @@ class VARVE_EXPORT DiskBudget {
   std::int64_t available() const;
   bool is_limited() const { return available() < unlimited / 2; }
   bool is_full() const { return full_; }
+  // The capacity, and how much of it producers may still use.
+  DiskSpace space() const;
+  // No file can be created, whatever the space.
+  bool lacks_inodes() const { return lacks_inodes_; }
   bool admits(std::int64_t size) const;
   // Why admits() has failed, and the remedy.
   std::string shortage() const;
@@ -69,9 +79,11 @@ class VARVE_EXPORT DiskBudget {
   std::atomic<std::int64_t> limit_end_{unlimited};
   std::atomic<std::int64_t> outdated_at_{unlimited};
   std::atomic<std::int64_t> reserve_{0};
+  std::atomic<std::int64_t> capacity_{unlimited};
   std::atomic<std::int64_t> promised_{0};
   std::atomic<std::int64_t> partitions_{0};
   std::atomic<bool> full_{false};
+  std::atomic<bool> lacks_inodes_{false};
   std::atomic<bool> requested_{false};
   std::atomic<bool> has_full_nodes_{false};
   std::atomic<const HoldRule*> holder_{nullptr};

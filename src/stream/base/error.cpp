@@ -151,6 +151,12 @@ Status to_status(const Error& error) {
   return {Errc::storage_error, error.message(), can_skip ? error.damaged_offsets() : std::nullopt};
 }
 
+std::string some_partitions(std::size_t count, const TopicPartition& example) {
+  const std::string one = "partition " + std::to_string(example.partition);
+  if (count == 1) return one + " of '" + example.topic + "'";
+  return std::to_string(count) + " partitions of '" + example.topic + "', such as " + one;
+}
+
 std::string to_text(const Uuid& id) {
   constexpr std::string_view digits =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";

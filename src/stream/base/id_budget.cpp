@@ -6,10 +6,13 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/outcomes.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
 struct IdBudgetTerms {
+  const char* requests;
   const char* count_setting;
   const char* bytes_setting;
   const char* remedy;
@@ -18,11 +21,11 @@ struct IdBudgetTerms {
 
 const IdBudgetTerms& terms_of(IdBudget::Kind kind) {
   static constexpr IdBudgetTerms all[] = {
-      {"groups.groups_max", "groups.memory_bytes", "delete unused groups",
+      {"requests of groups", "groups.groups_max", "groups.memory_bytes", "delete unused groups",
        &Counters::group_refusals},
-      {"transactions.ids_max", "transactions.memory_bytes", "reuse transactional ids",
-       &Counters::transaction_refusals},
-      {nullptr, "transactions.producer_memory_bytes",
+      {"requests of transactions", "transactions.ids_max", "transactions.memory_bytes",
+       "reuse transactional ids", &Counters::transaction_refusals},
+      {"producers", nullptr, "transactions.producer_memory_bytes",
        "reuse producers, lower transactions.producer_expiration", &Counters::producer_refusals}};
   return all[static_cast<std::size_t>(kind)];
 }
@@ -137,12 +140,16 @@ Status IdBudget::admit(const Demand& demand, Deferred& after) {
   const std::lock_guard lock(mutex_);
   if (const char* setting = exceeded(demand)) {
     ++(context_.counters.*terms_of(kind_).refusals);
-    refused_for_ = setting;
-    refused_at_ = Clock::now();
     if (is_due(next_refusal_warning_, std::chrono::minutes(1)))
       warn("id_limit_reached", setting, after);
-    return {Errc::policy_violation, fmt::format("the broker is at a limit; {}, or raise {}",
-                                                terms_of(kind_).remedy, setting)};
+    Status refusal{Errc::policy_violation, fmt::format("the broker is at a limit; {}, or raise {}",
+                                                       terms_of(kind_).remedy, setting)};
+    // Only a refusal shows a full budget, because idle names are evicted when room is needed.
+    context_.outcomes->note({.name = terms_of(kind_).requests,
+                             .failing = checks::limit_reached,
+                             .remedy = "find the client with id_limit_reached in the log"},
+                            FindingScope(), refusal);
+    return refusal;
   }
   const char* setting = nearly_exceeded();
   if (setting != nullptr && is_due(next_warning_, std::chrono::minutes(10)))
@@ -164,18 +171,6 @@ void IdBudget::warn(const char* event, const char* setting, Deferred& after) con
                  {"largest_family", family},
                  {"advice", advice}});
   });
-}
-
-// Only a refusal shows a full budget, because idle names are evicted when room is needed.
-void IdBudget::report(Findings& all) const {
-  static constexpr Check limit_reached{"limit-reached", Severity::error};
-  const std::lock_guard lock(mutex_);
-  if (refused_for_ == nullptr || Clock::now() - refused_at_ > std::chrono::minutes(1)) return;
-  all.emplace_back(
-      limit_reached,
-      fmt::format("clients were refused at the limit {} within the last minute", refused_for_),
-      fmt::format("{}, or raise the setting; see id_limit_reached in the log",
-                  terms_of(kind_).remedy));
 }
 
 bool IdBudget::take_sweep() {

@@ -16,7 +16,7 @@ namespace varve::inline v0::stream {
 VARVE_EXPORT std::string_view name_family(std::string_view name);
 
 // A leaking client fills the budget with one family of names. So a large family is refused before
-// the others, and new names before the growth of existing ones. Any thread; its lock is a leaf.
+// the others, and new names before the growth of existing ones. Any thread, under any lock.
 class VARVE_EXPORT IdBudget {
  public:
   enum class Kind : std::uint8_t { groups, transactions, producers };
@@ -64,7 +64,8 @@ class VARVE_EXPORT IdBudget {
   IdBudget(Context& context, Kind kind) : context_(context), kind_(kind) {}
 
   bool fits(const Demand& demand) const;
-  // The same with Errc::policy_violation, the metric and the warnings. It charges nothing.
+  // The same with Errc::policy_violation, the metric, the warnings and the finding. It charges
+  // nothing.
   Status admit(const Demand& demand, Deferred& after);
   // Whether to look for names to evict now. That visits them all, so it is paced by their number.
   bool take_sweep();
@@ -81,8 +82,6 @@ class VARVE_EXPORT IdBudget {
   const char* nearly_exceeded() const;
   void warn(const char* event, const char* setting, Deferred& after) const;
 
-  void report(Findings& all) const;
-
   Context& context_;
   const Kind kind_;
 
@@ -92,9 +91,6 @@ class VARVE_EXPORT IdBudget {
   Clock::time_point next_warning_{};
   Clock::time_point next_refusal_warning_{};
   Clock::time_point next_sweep_{};
-  const char* refused_for_ = nullptr;  // the setting of the last refusal
-  Clock::time_point refused_at_{};
-  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

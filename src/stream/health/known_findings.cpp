@@ -10,6 +10,8 @@
 
 #include "stream/api/checks.hpp"
 #include "stream/base/features.hpp"
+#include "stream/base/finding_history.hpp"
+#include "stream/base/outcomes.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "stream/node/node_findings.hpp"
 #include "stream/share/group_settings.hpp"
@@ -18,11 +20,13 @@
 namespace varve::inline v0::stream {
 namespace {
 
+// Twice the time in which a partition with healthy replicas must accept writes.
+constexpr Millis change_grace{30'000};
+
 std::optional<Finding> outage_finding(const ClusterView& view) {
   const auto outage = [](const char* cause, const char* remedy) {
     return Finding(checks::unavailable, cause, remedy);
   };
-  const char* const await_election = "start the nodes that are down, or wait for the election";
   if (!view.ready)
     return outage("the node has not joined its cluster yet",
                   "start all of --peers for a new cluster, or else a majority of the nodes, and "
@@ -33,11 +37,24 @@ std::optional<Finding> outage_finding(const ClusterView& view) {
                   "check the network between the nodes, or use another node");
   if (own == Health::no_majority)
     return outage("the cluster has no working majority", "start the nodes that are down");
-  if (view.controller < 0)
-    return outage("the cluster has no controller, which needs a majority", await_election);
-  if (view.coordinator < 0)
-    return outage("the cluster has no coordinator for groups and transactions", await_election);
-  return std::nullopt;
+  if (view.controller >= 0 && view.coordinator >= 0) return std::nullopt;
+  Finding vacancy =
+      outage(view.controller < 0 ? "the cluster has no controller, which needs a majority"
+                                 : "the cluster has no coordinator for groups and transactions",
+             "start the nodes that are down, or wait for the election");
+  if (own == Health::up) vacancy.grace = change_grace;
+  return vacancy;
+}
+
+bool has_replicas(const Catalog& catalog, const ClusterView& view, std::int32_t node) {
+  const auto is_hosted = [node](const TopicMetadata& topic) {
+    return std::ranges::any_of(topic.partitions, [node](const PartitionMetadata& one) {
+      return std::ranges::count(one.replicas, node) != 0;
+    });
+  };
+  return std::ranges::any_of(view.own_logs, is_hosted) ||
+         std::ranges::any_of(catalog.topics(),
+                             [&](const TopicPtr& one) { return is_hosted(*one); });
 }
 
 // `reported` are the findings of the node's parts.
@@ -79,19 +96,57 @@ void add_upgrade_finding(const ClusterView& view, Findings& all) {
       "once all nodes are upgraded and you will not go back, run 'varve node finish-upgrade'");
 }
 
-void add_replication_findings(const TopicMetadata& topic, Findings& all) {
+// The findings of nodes that can explain those of partitions.
+class ReplicaFaults {
+ public:
+  explicit ReplicaFaults(const Findings& of_nodes) {
+    for (const Finding& one : of_nodes) {
+      if (one.check == checks::replica_failed.name ||
+          std::ranges::find(health_names, one.check) != health_names.end())
+        faults_.try_emplace({one.node, one.scope.topic}, one.key());
+    }
+  }
+
+  // Null if its replicas have none. A replica that is in sync is the less likely cause.
+  const FindingKey* of(const std::string& topic, const PartitionMetadata& partition) const {
+    const FindingKey* found = nullptr;
+    for (const std::int32_t node : partition.replicas) {
+      auto fault = faults_.find({node, ""});
+      if (fault == faults_.end()) fault = faults_.find({node, topic});
+      if (fault == faults_.end()) continue;
+      if (std::ranges::count(partition.in_sync, node) == 0) return &fault->second;
+      if (partition.leader < 0 || partition.lacks_quorum) found = &fault->second;
+    }
+    return found;
+  }
+
+ private:
+  std::map<std::pair<std::int32_t, std::string>, FindingKey> faults_;
+};
+
+// Unless a replica has a fault, these also arise while a partition is new or changes its leader.
+void add_replication_findings(const TopicMetadata& topic, const ReplicaFaults& faults,
+                              Findings& all) {
   const auto add = [&](const Check& check, const char* what, const char* remedy, auto has) {
     const auto first = std::ranges::find_if(topic.partitions, has);
     if (first == topic.partitions.end()) return;
     const TopicPartition id{topic.name,
                             static_cast<std::int32_t>(first - topic.partitions.begin())};
-    const auto count = static_cast<std::size_t>(std::ranges::count_if(topic.partitions, has));
+    std::size_t count = 0;
+    std::size_t explained = 0;
+    for (const PartitionMetadata& one : topic.partitions) {
+      if (!has(one)) continue;
+      ++count;
+      if (faults.of(topic.name, one) != nullptr) ++explained;
+    }
     const std::string in_sync = fmt::format("{}", fmt::join(first->in_sync, ","));
-    all.emplace_back(
+    Finding& added = all.emplace_back(
         check,
         fmt::format("{} {} (replicas: {}; in sync: {})", what, some_partitions(count, id),
                     fmt::join(first->replicas, ","), in_sync.empty() ? "none" : in_sync),
         remedy, FindingScope{id.topic, id.partition});
+    if (explained == 0) added.grace = change_grace;
+    if (const FindingKey* const cause = faults.of(topic.name, *first)) added.caused_by = *cause;
   };
   add(checks::leaderless, "there is no leader for",
       "start the nodes of the replicas; if they are lost for good, see 'varve partition recover'",
@@ -104,6 +159,47 @@ void add_replication_findings(const TopicMetadata& topic, Findings& all) {
       [](const PartitionMetadata& one) { return one.leader >= 0 && one.under_replicated; });
 }
 
+void add_findings_of_nodes(const Catalog& catalog, const ClusterView& view, Findings& own,
+                           Findings& all) {
+  for (const NodeInfo& node : view.nodes) {
+    if (node.state == NodeState::decommissioned) continue;
+    const Findings reported =
+        node.id == view.self ? std::exchange(own, {}) : node.condition.findings;
+    for (Finding& one : findings_of_node(node, reported)) {
+      // A node that joins is a member before it is ready.
+      if (view.ready && one.check == to_text(Health::down) && !has_replicas(catalog, view, node.id))
+        one.grace = change_grace;
+      all.push_back(std::move(one));
+    }
+  }
+}
+
+// `view` is null for a single broker.
+Findings gather_findings(const Catalog& catalog, const ClusterViewPtr& view, Findings own) {
+  Findings all;
+  if (view) {
+    if (auto outage = outage_finding(*view)) all.push_back(*std::move(outage));
+    add_findings_of_nodes(catalog, *view, own, all);
+  }
+  // Of a single broker, or of a node that is no active member.
+  for (Finding& one : own) all.emplace_back(std::move(one)).node = view ? view->self : -1;
+  if (view && !view->ready) return all;
+  if (view) {
+    add_upgrade_finding(*view, all);
+    const ReplicaFaults faults(all);
+    for (const TopicPtr& topic : catalog.topics()) add_replication_findings(*topic, faults, all);
+    for (const TopicMetadata& log : view->own_logs) add_replication_findings(log, faults, all);
+  }
+  for (const auto& [group, topic] : missing_dead_letter_topics(catalog))
+    all.emplace_back(
+        checks::dead_letter_topic,
+        fmt::format("a group's dead-letter topic is missing: '{}' without '{}'", group, topic),
+        fmt::format("create the topic or remove the group's {}, before its failed records block it",
+                    dead_letter_setting),
+        FindingScope{.group = group});
+  return all;
+}
+
 }  // namespace
 
 std::string outage_of(const ClusterView& view) {
@@ -111,12 +207,16 @@ std::string outage_of(const ClusterView& view) {
   return outage ? outage->cause + "; " + outage->remedy : "";
 }
 
-// An offline partition does not count: the others must stay reachable.
-std::string why_not_ready(const Service& service) {
+// Neither an offline partition nor failing requests count: the other partitions must stay reachable,
+// and one client could cause those.
+std::string why_not_ready(Service& service) {
   if (service.is_closed()) return "the broker is stopping";
   const ClusterViewPtr view = service.catalog().cluster();
   if (view && !view->ready) return "this node has not joined its cluster yet";
   if (service.catalog().is_declaring()) return still_declaring().message;
+  for (const Finding& one : service.direct().own_findings())
+    if (one.stops_serving)
+      return fmt::format("this node has the finding {}; see `varve health`", one.check);
   if (!view) return {};
   const NodeCondition own = view->own_condition();
   if (own.passes_probes()) return {};
@@ -134,39 +234,26 @@ ClusterView describe_nodes(Service& service) {
     if (const auto found = std::ranges::find(own, to_text(health), &Finding::check);
         found != own.end())
       node.condition = {health, found->cause};
+  node.condition.space = service.direct().measured_space();
   return alone;
 }
 
 Findings known_findings(Service& service) {
-  const Catalog& catalog = service.catalog();
-  const ClusterViewPtr view = catalog.cluster();
-  Findings own = service.direct().own_findings();
-  Findings all;
-  if (view) {
-    if (auto outage = outage_finding(*view)) all.push_back(*std::move(outage));
-    for (const NodeInfo& node : view->nodes) {
-      if (node.state == NodeState::decommissioned) continue;
-      const Findings reported =
-          node.id == view->self ? std::exchange(own, {}) : node.condition.findings;
-      for (Finding& one : findings_of_node(node, reported)) all.push_back(std::move(one));
-    }
+  DirectService& node = service.direct();
+  const ClusterViewPtr view = service.catalog().cluster();
+  Findings all = gather_findings(service.catalog(), view, node.own_findings());
+  // Until it has joined, the other nodes only look down.
+  if (!view || view->ready) group_by_cause(all);
+  if (FindingHistory* const history = node.finding_history()) history->update(all, Clock::now());
+  if (Outcomes* const outcomes = node.outcomes()) {
+    for (const Finding& one : all)
+      if (one.caused_by && one.node == (view ? view->self : -1)) outcomes->mark_explained(one);
   }
-  // Of a single broker, or of a node that is no active member.
-  for (Finding& one : own) all.emplace_back(std::move(one)).node = view ? view->self : -1;
-  if (view && !view->ready) return all;
-  if (view) {
-    add_upgrade_finding(*view, all);
-    for (const TopicPtr& topic : catalog.topics()) add_replication_findings(*topic, all);
-    for (const TopicMetadata& log : view->own_logs) add_replication_findings(log, all);
-  }
-  for (const auto& [group, topic] : missing_dead_letter_topics(catalog))
-    all.emplace_back(
-        checks::dead_letter_topic,
-        fmt::format("a group's dead-letter topic is missing: '{}' without '{}'", group, topic),
-        fmt::format("create the topic or remove the group's {}, before its failed records block it",
-                    dead_letter_setting),
-        FindingScope{.group = group});
   return all;
+}
+
+void watch_findings(Service& service) {
+  service.direct().watch([](DirectService& node) { (void)known_findings(node); });
 }
 
 Findings abridged(Findings all, std::size_t per_check) {

@@ -1,8 +1,11 @@
 // The part of the diagnosis that sends requests.
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
@@ -59,11 +62,13 @@ class ProbeResults : public std::enable_shared_from_this<ProbeResults> {
 };
 
 Finding stall_of(std::string_view what, FindingScope scope = {}) {
-  return {
+  Finding stall{
       checks::stalled,
       fmt::format("there is no response within {} s from {}", probe_patience.count() / 1000, what),
       "after a crash, wait for the recovery; otherwise check the disks and the network",
       std::move(scope)};
+  stall.age = probe_patience;
+  return stall;
 }
 
 Finding failed_check(std::string_view what, std::string_view why) {
@@ -71,31 +76,74 @@ Finding failed_check(std::string_view what, std::string_view why) {
           "try again, and read the broker's log"};
 }
 
+// `partitions` are ordered by topic. Calls `visit` with those of each.
+template <class T, class Topic, class Visit>
+void for_each_topic(std::span<const T> partitions, const Topic& topic_of, const Visit& visit) {
+  while (!partitions.empty()) {
+    std::size_t count = 1;
+    while (count < partitions.size() && topic_of(partitions[count]) == topic_of(partitions[0]))
+      ++count;
+    visit(partitions.first(count));
+    partitions = partitions.subspan(count);
+  }
+}
+
+Findings described_findings(std::int32_t node, const DescribePartitions::Reply& described) {
+  Findings found;
+  for_each_topic(
+      std::span(described), [](const auto& one) { return std::string_view(one.id.topic); },
+      [&](auto of_topic) { add_partition_findings(of_topic, checks::offline, found); });
+  for (Finding& one : found) one.node = node;
+  return found;
+}
+
+// `node` is their leader, or -1 for a single broker.
+void probe_topic(Service& service, std::int32_t node, std::span<const TopicPartition> partitions,
+                 ProbeResults& results) {
+  const std::string& topic = partitions.front().topic;
+  Finding late = stall_of(
+      fmt::format("partitions of '{}'{}", topic, node < 0 ? "" : fmt::format(" on node {}", node)),
+      {topic});
+  late.node = node;
+  service.send(DescribePartitions{{partitions.begin(), partitions.end()}},
+               [node, reply = results.expect({late})](const auto& described) {
+                 reply(described_findings(node, described));
+               });
+}
+
+// One request serves all topics. Only if it is slow, one for each topic finds out which it waits for.
+void probe_leader(Service& service, std::int32_t node, std::vector<TopicPartition> partitions,
+                  const std::shared_ptr<ProbeResults>& results) {
+  const auto is_decided = std::make_shared<std::atomic<bool>>(false);
+  const auto reply = results->expect({stall_of("a leader")});
+  service.send(DescribePartitions{partitions}, [=](const auto& described) {
+    if (!is_decided->exchange(true)) reply(described_findings(node, described));
+  });
+  service.direct().call_after(std::chrono::seconds(1), [=, &service, all = std::move(partitions)] {
+    if (is_decided->exchange(true)) return;
+    for_each_topic(
+        std::span(all), [](const auto& one) { return std::string_view(one.topic); },
+        [&](auto of_topic) { probe_topic(service, node, of_topic, *results); });
+    reply({});
+  });
+}
+
 // Returns whether it has asked all partitions. The others have findings already.
-bool probe_topic(Service& service, const TopicMetadata& topic, ProbeResults& results) {
-  std::map<std::int32_t, DescribePartitions> by_leader;
-  bool asks_all = true;
-  std::int32_t index = 0;
-  for (const PartitionMetadata& one : topic.partitions) {
-    const bool responds = one.leader >= 0 && !one.lacks_quorum;
-    if (responds) by_leader[one.leader].partitions.push_back({topic.name, index});
-    asks_all = asks_all && responds;
-    ++index;
-  }
+bool probe_partitions(Service& service, const std::shared_ptr<ProbeResults>& results) {
   const bool is_single = service.catalog().cluster() == nullptr;
-  for (auto& [leader, request] : by_leader) {
-    const std::int32_t node = is_single ? -1 : leader;
-    Finding late = stall_of(fmt::format("partitions of '{}'{}", topic.name,
-                                        is_single ? "" : fmt::format(" on node {}", leader)),
-                            {topic.name});
-    late.node = node;
-    service.send(std::move(request), [node, reply = results.expect({late})](const auto& described) {
-      Findings found;
-      add_partition_findings(described, checks::offline, found);
-      for (Finding& one : found) one.node = node;
-      reply(std::move(found));
-    });
+  std::map<std::int32_t, std::vector<TopicPartition>> by_leader;
+  bool asks_all = true;
+  for (const TopicPtr& topic : service.catalog().topics()) {
+    std::int32_t index = 0;
+    for (const PartitionMetadata& one : topic->partitions) {
+      const bool responds = one.leader >= 0 && !one.lacks_quorum;
+      if (responds) by_leader[is_single ? -1 : one.leader].push_back({topic->name, index});
+      asks_all = asks_all && responds;
+      ++index;
+    }
   }
+  for (auto& [node, partitions] : by_leader)
+    probe_leader(service, node, std::move(partitions), results);
   return asks_all;
 }
 
@@ -109,10 +157,11 @@ Findings transaction_findings(const OpenTransactions& open) {
       if (place.held_back > 0)
         held[place.topic].push_back(static_cast<std::int32_t>(place.partition));
     if (one.age < (held.empty() ? 60s : 30s)) continue;
-    const Finding general(
+    Finding general(
         checks::open_transaction,
         fmt::format("a transaction that began {} s ago holds back consumers", one.age / 1s),
         "see 'varve transaction list' and 'varve transaction abort'");
+    general.age = one.age;
     if (held.empty()) all.push_back(general);
     for (const auto& [topic, partitions] : held) {
       Finding& found = all.emplace_back(general);
@@ -158,25 +207,20 @@ void probe_groups(Service& service, bool measures_lag, ProbeResults& results) {
 }
 
 // Calls `done` with the findings that are not among `known`.
-void run_probes(Service& service, Findings known, Done<Findings> done) {
+void run_probes(Service& service, const Findings& known, Done<Findings> done) {
   const ClusterViewPtr view = service.catalog().cluster();
   if (view && !outage_of(*view).empty()) return done({});
+  std::set<FindingKey> keys;
+  for (const Finding& one : known) keys.insert(one.key());
   const auto results = std::make_shared<ProbeResults>(
-      [known = std::move(known), done = std::move(done)](Findings found) {
-        std::erase_if(found, [&](const Finding& one) {
-          return std::ranges::any_of(known, [&](const Finding& other) {
-            return one.check == other.check && one.node == other.node &&
-                   one.scope.topic == other.scope.topic && one.scope.group == other.scope.group;
-          });
-        });
+      [keys = std::move(keys), done = std::move(done)](Findings found) {
+        std::erase_if(found, [&](const Finding& one) { return keys.contains(one.key()); });
         done(std::move(found));
       });
   const auto all_sent = results->expect({});
   // The nodes of a cluster probe their disks every second.
   if (!view) service.direct().probe_disk(results->expect({DiskProber::hung_finding()}));
-  bool asks_all = true;
-  for (const TopicPtr& topic : service.catalog().topics())
-    asks_all = probe_topic(service, *topic, *results) && asks_all;
+  const bool asks_all = probe_partitions(service, results);
   list_open_transactions(
       service, [reply = results->expect({failed_check("transactions", "there is no response")})](
                    const OpenTransactions& open) { reply(transaction_findings(open)); });
@@ -197,6 +241,7 @@ void diagnose(Service& service, Done<Findings> done) {
   Findings known = known_findings(service);
   run_probes(service, known, [known, done = std::move(done)](const Findings& more) mutable {
     known.insert(known.end(), more.begin(), more.end());
+    if (!more.empty()) group_by_cause(known);
     done(std::move(known));
   });
 }

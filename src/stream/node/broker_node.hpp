@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -29,6 +30,12 @@ class VARVE_EXPORT BrokerNode {
   BackupServer& backups() { return backups_; }
   const Tiering* tiering() const { return partition_ports_.tiering.get(); }  // may be null
 
+  // From now on, `task` runs on a worker once a second, instead of any earlier one.
+  void set_review(Task task) {
+    const std::lock_guard lock(review_mutex_);
+    review_ = std::move(task);
+  }
+
   virtual Result<void> close() = 0;
   virtual Catalog& catalog() = 0;
   // Null if this node does not have the partition; missing() then gives the reason.
@@ -46,7 +53,7 @@ class VARVE_EXPORT BrokerNode {
   BrokerNode(std::shared_ptr<Volume> volume, BrokerOptions options)
       : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {
     if (auto& store = context_.options.tier.store)
-      store = make_timed_store(store, context_.findings);
+      store = make_timed_store(store, context_.outcomes);
   }
 
   Holds holds_in(const std::vector<std::shared_ptr<Partition>>& partitions) {
@@ -60,6 +67,7 @@ class VARVE_EXPORT BrokerNode {
   void schedule_maintenance() {
     repeat(context_.options.expiration_interval, &BrokerNode::expire);
     repeat(std::chrono::seconds(5), &BrokerNode::close_idle_files);
+    repeat(std::chrono::seconds(1), &BrokerNode::review);
     if (context_.clock) repeat(std::chrono::seconds(5), &BrokerNode::report_clock);
   }
   virtual void expire() = 0;
@@ -71,6 +79,13 @@ class VARVE_EXPORT BrokerNode {
  private:
   void report_clock() { context_.clock->report(context_); }
 
+  void review() {
+    const std::unique_lock lock(review_mutex_, std::try_to_lock);
+    if (!lock || context_.closed) return;
+    context_.outcomes->review(context_);
+    if (review_) review_();
+  }
+
   void repeat(Clock::duration interval, void (BrokerNode::*work)()) {
     context_.executor.at(Clock::now() + interval, [this, interval, work] {
       context_.executor.post([this, interval, work] {
@@ -81,6 +96,8 @@ class VARVE_EXPORT BrokerNode {
   }
 
   BackupServer backups_{context_};
+  std::mutex review_mutex_;
+  Task review_;
 };
 
 }  // namespace varve::inline v0::stream

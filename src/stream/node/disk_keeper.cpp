@@ -1,5 +1,7 @@
 #include "stream/node/disk_keeper.hpp"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <map>
 #include <mutex>
@@ -15,6 +17,14 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr Check disk_held{"disk-held", Severity::warning};
+
+// A few are not enough for a new partition. Some file systems do not count them.
+bool lacks_inodes(const Volume& volume) {
+  const std::string directory = volume.describe();
+  struct statvfs status {};
+  return directory.starts_with('/') && ::statvfs(directory.c_str(), &status) == 0 &&
+         status.f_files != 0 && status.f_favail < 8;
+}
 
 bool is_of_backup(const Hold& hold) {
   return hold.kind == HoldKind::backup || hold.kind == HoldKind::backup_copy;
@@ -76,7 +86,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   }
   const DiskLimits& limits() const { return context_.options.disk; }
   // What eviction keeps free, and below which a warning is logged.
-  std::int64_t headroom() const { return std::min(capacity_ / 10, 4096 * mib); }
+  std::int64_t headroom() const { return std::min(measured_.capacity / 10, 4096 * mib); }
   bool evicts() const { return context_.deletion.evicts_when_full(); }
 
   // After a failure the budget goes on from the previous measurement.
@@ -97,7 +107,8 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     next.reserve = limits().reserve_bytes != 0
                        ? amount(limits().reserve_bytes)
                        : std::min(std::clamp(capacity / 16, 8 * mib, 256 * mib), capacity / 4);
-    capacity_ = capacity;
+    next.capacity = capacity;
+    next.lacks_inodes = lacks_inodes(*context_.volume);
     measured_ = next;
     budget_.update(next);
     report();
@@ -105,7 +116,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   }
 
   void report() {
-    if (capacity_ == DiskBudget::unlimited) return;
+    if (measured_.capacity == DiskBudget::unlimited) return;
     const std::string directory = context_.volume->describe();
     const bool full = budget_.is_full();
     const std::int64_t left = full ? 0 : std::max<std::int64_t>(budget_.available(), 0);
@@ -210,7 +221,6 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   // For the running pass.
   DiskEviction eviction_;
   DiskBudget::Measurement measured_;
-  std::int64_t capacity_ = 0;
   Clock::duration cost_{};
   bool warned_ = false;
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "stream/api/checks.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "stream/base/disk_probe.hpp"
 #include "stream/node/node_findings.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -50,6 +51,7 @@ void DiskProber::run() {
   (void)detail::guarded([&] {
     written = context_.closed ? closed_status().error() : write_disk_probe(*context_.volume);
   });
+  if (!written && written.error() == varve::Errc::no_space) context_.disk->request_measurement();
   lock.lock();
   failure_.reset();
   if (!written) failure_ = written.error();
@@ -69,7 +71,8 @@ void DiskProber::report(Findings& all) {
   if (!failure_) return;
   const std::string why = failure_->code().message();
   const bool is_full = *failure_ == varve::Errc::no_space;
-  if (is_full && context_.counters.disk_full != 0) return;  // the DiskKeeper has found that
+  // The DiskKeeper has found that.
+  if (is_full && (context_.counters.disk_full != 0 || context_.disk->lacks_inodes())) return;
   if (!is_full && (detail::is_transient(*failure_) || *failure_ == Errc::broker_not_available)) {
     all.emplace_back(checks::incomplete, "cannot check the disk: " + why,
                      "try again, and read the broker's log");

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "stream/api/checks.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "stream/node/broker_node.hpp"
 #include "varve/detail/base/certificate_registry.hpp"
 
@@ -78,13 +79,9 @@ void add_certificate_findings(Findings& all) {
 
 Finding health_finding(Health health, std::string cause) {
   const Severity severity = health == Health::catching_up ? Severity::warning : Severity::error;
-  return {{to_text(health), severity}, std::move(cause), remedy_for(health)};
-}
-
-std::string some_partitions(std::size_t count, const TopicPartition& example) {
-  if (count == 1) return fmt::format("partition {} of '{}'", example.partition, example.topic);
-  return fmt::format("{} partitions of '{}', such as partition {}", count, example.topic,
-                     example.partition);
+  Finding finding({to_text(health), severity}, std::move(cause), remedy_for(health));
+  finding.stops_serving = has_dead_disk(health);
+  return finding;
 }
 
 void add_partition_findings(std::span<const PartitionDescription> partitions, const Check& failed,
@@ -117,9 +114,11 @@ void add_node_findings(BrokerNode& node, Findings& all) {
   const Counters& counters = node.context().counters;
   const bool is_single = node.catalog().cluster() == nullptr;
   // In a cluster it is the node's Health.
-  if (is_single && counters.disk_full != 0)
-    all.push_back(
-        health_finding(Health::disk_full, "the broker refuses producers for lack of disk space"));
+  if (is_single && (counters.disk_full != 0 || node.context().disk->lacks_inodes()))
+    all.push_back(health_finding(
+        Health::disk_full, counters.disk_full != 0
+                               ? "the broker refuses producers for lack of disk space"
+                               : std::string("the broker cannot create files: ") + inode_shortage));
   // A cluster does not follow one clock; see clock-skew.
   if (const std::uint64_t delay = counters.expiry_delay_seconds; is_single && delay > 60)
     all.emplace_back(checks::clock_skew,

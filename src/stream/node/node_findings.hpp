@@ -22,7 +22,4 @@ VARVE_EXPORT Finding health_finding(Health health, std::string cause);
 void add_partition_findings(std::span<const PartitionDescription> partitions, const Check& failed,
                             Findings& all);
 
-// "partition 2 of 'orders'", or "3 partitions of 'orders', such as partition 2".
-std::string some_partitions(std::size_t count, const TopicPartition& example);
-
 }  // namespace varve::inline v0::stream

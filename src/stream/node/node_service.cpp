@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "stream/base/disk_budget.hpp"
+#include "stream/base/watched_request.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
@@ -58,7 +59,16 @@ void NodeService::disk_space(const Done<DiskSpace>& done) {
   });
 }
 
-void NodeService::watch_disk() {
+// The outcomes come last, because the state of a partition explains those of its requests.
+void NodeService::report(Findings& all) {
+  add_node_findings(node_, all);
+  outcomes()->report(all);
+}
+
+DiskSpace NodeService::measured_space() const { return node_.context().disk->space(); }
+
+void NodeService::watch(void (*review)(DirectService&)) {
+  node_.set_review([this, review] { review(*this); });
   if (!catalog().cluster()) prober_.watch();
 }
 
@@ -108,6 +118,18 @@ bool NodeService::has_excess_connections() const {
   return node_.context().capacity.has_excess_connections();
 }
 
+// One host at its own limit keeps out no other client.
+void NodeService::note_refused_connection(std::string_view why, bool is_of_host) {
+  const Work connections{
+      .name = is_of_host ? "a host's connections" : "connections",
+      .failing = {checks::limit_reached.name, is_of_host ? Severity::warning : Severity::error},
+      .remedy = is_of_host ? "find the client that leaks connections, or raise the listener's "
+                             "connections_per_host_max; the log names the host"
+                           : "find the client that leaks connections, or raise the listener's "
+                             "connections_max or the limit of open files"};
+  outcomes()->note(connections, FindingScope(), {Errc::policy_violation, std::string(why)});
+}
+
 std::string NodeService::store_claim_id() const {
   return node_.tiering() != nullptr ? node_.tiering()->claim_id() : std::string();
 }
@@ -117,6 +139,7 @@ TierMetrics NodeService::tier_metrics() const {
 }
 
 void NodeService::produce(ProduceRequest request, Done<ProduceResult> done) {
+  watch_request(*outcomes(), Outcomes::Role::owner, request, done);
   const auto partition = node_.find_partition(request.to);
   if (partition) return partition->produce(std::move(request), std::move(done));
   ++node_.context().counters.batches_refused;
@@ -145,7 +168,15 @@ std::shared_ptr<ReplicaSelector> NodeService::open_replica_selector(const std::s
 }
 
 void NodeService::dispatch(LeaderRequest sent) {
-  sent.visit([this](auto& one) { serve_at(node_, one); });
+  sent.visit([this](auto& one) {
+    watch_request(*outcomes(), Outcomes::Role::owner, one);
+    serve_at(node_, one);
+  });
+}
+
+void NodeService::dispatch(CoordinatorRequest sent) {
+  sent.visit([this](auto& one) { watch_request(*outcomes(), Outcomes::Role::owner, one); });
+  node_.coordinate(std::move(sent));
 }
 
 }  // namespace varve::inline v0::stream

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "stream/api/service.hpp"
+#include "stream/base/finding_history.hpp"
 #include "stream/node/broker_node.hpp"
 #include "stream/node/disk_prober.hpp"
 #include "stream/node/node_findings.hpp"
@@ -29,10 +30,15 @@ class VARVE_EXPORT NodeService final : public DirectService {
   BrokerCounters counters() const override;
   std::shared_ptr<void> count_connection() override;
   bool has_excess_connections() const override;
+  void note_refused_connection(std::string_view why, bool is_of_host) override;
   TierMetrics tier_metrics() const override;
   std::string store_claim_id() const override;
   Findings own_findings() const override { return node_.context().findings.collect(); }
-  void watch_disk() override;
+  FindingBoard* finding_board() override { return &node_.context().findings; }
+  FindingHistory* finding_history() override { return &history_; }
+  Outcomes* outcomes() override { return node_.context().outcomes.get(); }
+  DiskSpace measured_space() const override;
+  void watch(void (*review)(DirectService&)) override;
   void probe_disk(const Done<Findings>& done) override;
   void call_after(Millis delay, const std::function<void()>& task) override;
   Catalog& catalog() const override { return node_.catalog(); }
@@ -42,18 +48,19 @@ class VARVE_EXPORT NodeService final : public DirectService {
   std::shared_ptr<FetchSession> open_fetch_session() override;
   std::shared_ptr<ReplicaSelector> open_replica_selector(const std::string& rack) override;
   void dispatch(LeaderRequest sent) override;
-  void dispatch(CoordinatorRequest sent) override { node_.coordinate(std::move(sent)); }
+  void dispatch(CoordinatorRequest sent) override;
 
  private:
   void list_holds();
+  void report(Findings& all);
 
   BrokerNode& node_;
   DiskProber prober_{node_.context()};
   std::mutex listing_mutex_;
   std::vector<Done<DiskReport>> awaiting_holds_;  // they share the next listing
   bool is_listing_ = false;
-  FindingSource findings_{node_.context().findings,
-                          [this](Findings& all) { add_node_findings(node_, all); }};
+  FindingHistory history_;
+  FindingSource findings_{node_.context().findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "stream/base/outcomes.hpp"
 #include "stream/base/shared_loop.hpp"
 #include "stream/format/aborted_list.hpp"
 #include "stream/partition/read_ahead.hpp"
@@ -270,8 +271,10 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
         if (request_.isolation == Isolation::read_committed) add_aborted(cursor);
         drop_unmarked_aborts(cursor.result);
       }
+      context_.outcomes->note(work::reads, cursor.wanted.from, cursor.result.status);
       results_.push_back(std::move(cursor.result));
     }
+    attempt_->stop_waiting();
     ++context_.counters.fetches;
     context_.counters.bytes_out += total_.load();
     std::exchange(done_, nullptr)(std::move(results_));
@@ -297,6 +300,8 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
   const FetchFeed feed_;  // may be empty
   Done<FetchResult> done_;
   const Clock::time_point deadline_;
+  const std::shared_ptr<Outcomes::Attempt> attempt_ =
+      context_.outcomes->begin(work::reads, {}, request_.wait);
   FetchResult results_;
   std::deque<Cursor> cursors_;
   ReadLimits limits_;

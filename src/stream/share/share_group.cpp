@@ -4,6 +4,8 @@
 #include <iterator>
 #include <limits>
 
+#include "stream/base/outcomes.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
@@ -184,9 +186,18 @@ DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& aft
   SharePartition* const settled = touch(last.next.id);
   if (settled != nullptr) settled->settle(last);
   if (!last.status.ok()) ++context_.counters.share_dead_letter_errors;
-  if (!last.status.ok() && !copy_failure_) copy_failure_ = std::make_unique<CopyFailure>(context_);
-  if (copy_failure_ && settled != nullptr)
-    copy_failure_->note(request.session.group, topics_.at(last.next.id.topic), last);
+  const auto remains = [](const DeadLetter& one) { return !one.is_copied && !one.is_gone; };
+  // A claim that has ended without an error may still have left letters for the next one.
+  if (settled != nullptr && !last.letters.empty() &&
+      last.status.ok() != std::ranges::any_of(last.letters, remains)) {
+    context_.outcomes->note(
+        {.name = "copies to the dead-letter topic",
+         .failing = checks::dead_letters_blocked,
+         .remedy =
+             "fix that cause, or remove the group's dead-letter topic to discard the records"},
+        FindingScope{topics_.at(last.next.id.topic), last.next.id.partition, request.session.group},
+        last.status);
+  }
   if (!last.status.ok() && settled != nullptr && now >= next_warning_) {
     next_warning_ = now + std::chrono::minutes(1);
     const TopicPartition of{topics_.at(last.next.id.topic), last.next.id.partition};

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "stream/base/context.hpp"
-#include "stream/share/copy_failure.hpp"
 #include "stream/share/share_members.hpp"
 #include "stream/share/share_partition.hpp"
 
@@ -88,7 +87,6 @@ class ShareGroup {
   std::int64_t now_ms_ = context_.now_ms();
   Clock::time_point had_dead_letter_topic_at_ = now_;
   Clock::time_point next_warning_{};
-  std::unique_ptr<CopyFailure> copy_failure_;  // null before the first one
   Waiters waiters_;
   std::map<ShareId, std::uint64_t> large_;  // the memory of partitions that have pages
   std::uint64_t runs_bytes_ = 0;            // its sum

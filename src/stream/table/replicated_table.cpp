@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "stream/api/checks.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -239,10 +240,14 @@ Result<void> ReplicatedTable::catch_up() {
     if (std::exchange(retrying_, true)) return read;
     context_.log(LogLevel::warn, "table_failed",
                  {{"folder", folder_}, {"error", read.error().message()}});
-    findings_.set(
-        {Finding(checks::replica_failed,
-                 "it cannot read its replica of " + folder_ + ": " + read.error().code().message(),
-                 "keep the other nodes running, which repair damage; see table_failed")});
+    const bool lacks_key = detail::cause_of(read.error()) == detail::Cause::key;
+    findings_.set({Finding(
+        checks::replica_failed,
+        "it cannot read its replica of " + folder_ + ": " +
+            (lacks_key ? detail::without_advice(read.error()).context()
+                       : read.error().code().message()),
+        lacks_key ? "give the node all encryption keys that the other nodes have, and restart it"
+                  : "keep the other nodes running, which repair damage; see table_failed")});
     // The other replicas delete what precedes a checkpoint, and can then no longer repair it.
     if (read.error() == varve::Errc::corrupt) {
       trim_to_ = std::max(trim_to_, last_readable_checkpoint(*log_, next_));

@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "stream/api/checks.hpp"
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/invariant.hpp"
 #include "stream/base/missing_folder.hpp"
+#include "stream/base/outcomes.hpp"
 #include "stream/format/wire.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -152,30 +152,18 @@ void Table::commit(std::span<Write> writes) {
   for (Write& one : writes) {
     if (unsynced && one.status.ok()) doubt(one.changes);
     if (unsynced && !one.changes.empty()) one.status = to_status(*unsynced);
-    const std::lock_guard lock(mutex_);
-    if (one.status.code == Errc::storage_error) {
-      ++context_.counters.storage_errors;
-      failed_at_ = Clock::now();
-      failure_ = one.status.message.substr(0, one.status.message.find('\n'));
-    }
+    const bool has_failed = one.status.code == Errc::storage_error;
+    if (has_failed) ++context_.counters.storage_errors;
+    // Most replies of the coordinator have no room for the cause.
+    if (has_failed || (one.status.ok() && !one.changes.empty()))
+      context_.outcomes->note({.name = writes_name_, .failing = checks::offline}, FindingScope(),
+                              one.status);
     if (!one.status.ok()) continue;
-    if (!one.changes.empty()) failed_at_.reset();
+    const std::lock_guard lock(mutex_);
     for (const KeyValue& change : one.changes) values_.apply(change);
   }
   // A failure loses nothing, and the next write tries again.
   if (appended && !failed_ && values_.needs_rewrite(log_bytes_)) (void)rewrite();
-}
-
-// Only a write finds out whether a failure has ended, so the finding also ends without one.
-void Table::report(Findings& all) const {
-  if (offline_)
-    all.emplace_back(checks::offline,
-                     "the state in " + folder_ + " contradicts itself, so its requests are refused",
-                     "restart the broker, and report invariant_violated in its log as a bug");
-  const std::lock_guard lock(mutex_);
-  if (failed_at_ && Clock::now() - *failed_at_ < std::chrono::seconds(30))
-    all.emplace_back(checks::offline, "the last write to " + folder_ + " has failed: " + failure_,
-                     "fix the cause, and the next write reopens it");
 }
 
 void Table::doubt(const Changes& failed) {

@@ -61,10 +61,10 @@ class VARVE_EXPORT Table final : public Store {
   Result<void> rewrite();
   void commit(std::span<Write> writes);
   void drain();
-  void report(Findings& all) const;
 
   Context& context_;
   const std::string folder_;
+  const std::string writes_name_ = "writes to " + folder_;  // for Outcomes
   Table* const registry_;
   std::atomic<bool> offline_{false};  // until the broker is opened again
 
@@ -79,9 +79,6 @@ class VARVE_EXPORT Table final : public Store {
   TableMap values_;
   std::vector<Write> queue_;
   bool draining_ = false;
-  std::optional<Clock::time_point> failed_at_;  // the last write, unless it succeeded
-  std::string failure_;
-  FindingSource findings_{context_.findings, [this](Findings& all) { report(all); }};
 };
 
 }  // namespace varve::inline v0::stream

@@ -1,5 +1,6 @@
 """A node's health and the check before a stop, as clients and operators see them."""
 
+import contextlib
 import signal
 import socket
 import struct
@@ -7,7 +8,7 @@ import unittest
 
 from common import LISTENERS, GatewayTest
 from varve_cluster import Cluster, json_lines, varve
-from varve_server import wait_until
+from varve_server import Server, wait_until
 
 SETTINGS = {**LISTENERS, "cluster.election_timeout": "500ms",
             "cluster.heartbeat_interval": "50ms"}
@@ -53,6 +54,58 @@ class Health(GatewayTest):
         for node in self.others:
             node.process.send_signal(signal.SIGCONT)
         wait_until(lambda: self.open("GET", "/readyz").status == 200, "readiness")
+
+    def health(self, *flags):
+        return varve("health", "--broker", self.server.address, *flags, check=False)
+
+    def test_a_dead_node_is_one_error(self):
+        self.others[0].kill()
+
+        def is_one_error():
+            lines = self.health().stdout.splitlines()
+            return ([line[:11] for line in lines if line[0] != " "] == ["error: node"]
+                    and lines[0].endswith(" s)") and lines[-1].startswith("  resulting error: "))
+
+        wait_until(is_one_error, "one error with its age and consequences")
+        cause, *rest = json_lines(self.health("--json").stdout)
+        self.assertGreaterEqual(cause["age_ms"], 1000)
+        self.assertEqual(rest[0]["caused_by"], {"check": "down", "node": cause["node"]})
+        self.assertEqual(self.health("--detailed-exit-code").returncode, 6)
+
+    def advertise(self, node, address):
+        node.kill()
+        node.settings["kafka.advertise"] = address
+        self.cluster.start()
+
+    def test_an_advertised_address_must_lead_to_its_node(self):
+        node = self.others[0]
+        self.advertise(node, self.server.address)
+        wait_until(lambda: f"advertises {self.server.address}, as" in self.health().stdout,
+                   "the shared address")
+        self.assertEqual(self.open("GET", "/readyz").status, 200)
+
+        self.advertise(node, self.server.address.replace("127.0.0.1", "localhost"))
+        wait_until(lambda: f"but node {self.cluster.id_of(self.server)} answers"
+                   in self.health().stdout, "another name of that address")
+
+        with Server() as stranger:
+            self.advertise(node, stranger.address)
+            wait_until(lambda: "another cluster answers" in self.health().stdout, "the stranger")
+
+    def test_a_listener_at_its_limit_is_a_finding_and_stays_ready(self):
+        self.server.kill()
+        self.server.settings["kafka.connections_max"] = 2
+        self.cluster.start()
+        wait_until(lambda: self.open("GET", "/readyz").status == 200, "readiness")
+        host, port = self.server.address.rsplit(":", 1)
+        for _ in range(3):
+            client = self.enterContext(socket.create_connection((host, int(port)), timeout=60))
+            with contextlib.suppress(OSError):
+                client.sendall(struct.pack(">ihhih", 10, 18, 0, 1, 0))  # ApiVersions
+                client.recv(4096)
+        self.assertIn("limit-reached",
+                      [one["check"] for one in self.call("GET", "/v1/findings")["findings"]])
+        self.assertEqual(self.open("GET", "/readyz").status, 200)
 
     def test_only_one_node_of_three_can_stop(self):
         self.assertEqual(self.can_stop(self.server, "--wait-for", "60s").returncode, 0)

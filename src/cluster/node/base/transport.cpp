@@ -2,6 +2,7 @@
 
 #include "cluster/node/start/startup.hpp"
 #include "options/checks.hpp"
+#include "stream/base/event_tap.hpp"
 #include "stream/base/memory_shares.hpp"
 #include "stream/base/task_group.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -26,6 +27,14 @@ void run_turn_as_group(const raft::BatchHooks::Call& turn) {
   turn();
 }
 
+// The controller removes replicas with every move, and the node then discards them by itself.
+std::shared_ptr<Logger> replication_logger(const std::shared_ptr<Logger>& logger) {
+  if (!logger) return nullptr;
+  return std::make_shared<stream::EventTap>(logger, [](LogEvent& event) {
+    if (event.name == "replication_removed") event.level = LogLevel::info;
+  });
+}
+
 raft::NodeOptions node_options(const Options& options, std::shared_ptr<Logger> logger) {
   return {options.name,     options.listen,   options.address,   options.tls,
           options.insecure, options.election, options.heartbeat, std::move(logger)};
@@ -39,7 +48,7 @@ Result<void> check_node_options(const Options& options) {
 }
 
 Result<void> Transport::start(const Options& options, const stream::BrokerOptions& broker) {
-  raft::NodeOptions sized = node_options(options, broker.logger);
+  raft::NodeOptions sized = node_options(options, replication_logger(broker.logger));
   sized.window_bytes = stream::memory_share::replication.of(broker);
   auto node = raft::Node::start(std::move(sized));
   if (!node) return rename_options(node.error());

@@ -6,6 +6,7 @@
 
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/disk_probe.hpp"
+#include "stream/base/event_tap.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -24,24 +25,6 @@ Result<void> allocate_probe(stream::Volume& volume) {
 
 }  // namespace
 
-class DiskWatch::Listener final : public Logger {
- public:
-  explicit Listener(std::shared_ptr<Logger> next) : next_(std::move(next)) {}
-
-  LogLevel level() const noexcept override {
-    return next_ ? std::min(next_->level(), LogLevel::warn) : LogLevel::warn;
-  }
-  void log(const LogEvent& event) override {
-    if (event.name == "no_space") ++shortages;
-    if (next_ && event.level >= next_->level()) next_->log(event);
-  }
-
-  std::atomic<std::uint64_t> shortages{0};
-
- private:
-  const std::shared_ptr<Logger> next_;
-};
-
 struct DiskWatch::Test {
   bool writes = false;
   bool reads = false;
@@ -53,8 +36,11 @@ struct DiskWatch::Test {
 DiskWatch::DiskWatch(NodeCore& core, stream::Task on_change)
     : core_(core),
       on_change_(std::move(on_change)),
-      listener_(std::make_shared<Listener>(core.broker.options.logger)) {
-  core.broker.options.logger = listener_;
+      shortages_(std::make_shared<std::atomic<std::uint64_t>>(0)) {
+  core.broker.options.logger = std::make_shared<stream::EventTap>(
+      core.broker.options.logger, [shortages = shortages_](const LogEvent& event) {
+        if (event.name == "no_space") ++*shortages;
+      });
 }
 
 void DiskWatch::tick(const Gossip& gossip) {
@@ -70,7 +56,7 @@ void DiskWatch::tick(const Gossip& gossip) {
   const bool is_due = Clock::now() >= due_;
   if (is_due) list_kept_copies();
   const bool has_failed =
-      core_.broker.counters.storage_errors + listener_->shortages != errors_ && !core_.disk_full;
+      core_.broker.counters.storage_errors + *shortages_ != errors_ && !core_.disk_full;
   if (!waiting_ && (is_due || has_failed)) begin_test();
 }
 
@@ -84,7 +70,7 @@ void DiskWatch::test_now(Done<Result<void>> done) {
 void DiskWatch::begin_test() {
   waiting_ = Micros(0);
   due_ = Clock::now() + std::chrono::seconds(1) - core_.tick() / 2;
-  const std::uint64_t errors = core_.broker.counters.storage_errors + listener_->shortages;
+  const std::uint64_t errors = core_.broker.counters.storage_errors + *shortages_;
   const bool has_failed = std::exchange(errors_, errors) != errors && !core_.disk_full;
   // The test must not take the reserve.
   const bool suspect = (has_failed || out_of_space_) && core_.broker.disk->admits(probe_bytes);
@@ -128,6 +114,7 @@ DiskReading DiskWatch::reading() const {
 void DiskWatch::note_space() {
   const bool full = out_of_space_ || core_.broker.disk->is_full();
   if (std::exchange(core_.disk_full, full) == full) return;
+  core_.broker.disk->request_measurement();  // which tells whether it is for lack of inodes
   core_.broker.log(full ? LogLevel::error : LogLevel::info,
                    full ? "node_disk_full" : "node_disk_available",
                    {{"directory", core_.broker.volume->describe()}});

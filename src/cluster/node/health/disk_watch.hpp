@@ -2,6 +2,7 @@
 // takes, whether it fails, and whether there is space. It also lists the kept copies of replicas.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -31,7 +32,6 @@ class DiskWatch {
   const std::optional<Error>& failure() const { return failure_; }
 
  private:
-  class Listener;
   struct Test;
 
   void begin_test();
@@ -42,7 +42,8 @@ class DiskWatch {
 
   NodeCore& core_;
   const stream::Task on_change_;
-  const std::shared_ptr<Listener> listener_;
+  // The events no_space so far. The logger may outlive this object.
+  const std::shared_ptr<std::atomic<std::uint64_t>> shortages_;
   std::vector<Done<Result<void>>> waiters_;  // for the next test
   Clock::time_point due_{};
   bool is_listing_ = false;

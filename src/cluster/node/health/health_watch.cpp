@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "stream/api/checks.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "stream/health/diagnosis.hpp"
 
 namespace varve::inline v0::cluster {
@@ -15,6 +16,7 @@ void HealthWatch::tick() {
   own.sync_us = disk_.reading().latency().count();
   own.is_opening = !has_caught_up_ && replicas_.is_opening();
   own.findings = findings_;
+  own.space = core_.broker.disk->space();
   if (core_.ready)  // it may have become so since they were collected
     std::erase_if(own.findings, [](const stream::Finding& one) {
       return one.check == stream::checks::starting.name;
@@ -35,6 +37,7 @@ void HealthWatch::tick() {
   if (is_due) {
     asked_ = Clock::now();
     renew_findings();
+    ask_for_space();
     views_.touch({});  // for the measurements
   }
   for (const auto& [id, node] : core_.metadata->nodes()) {
@@ -82,6 +85,7 @@ void HealthWatch::ask(NodeId id, const std::string& address) {
                asking_.erase(id);
                if (!reply.status.ok()) return;
                gossip_.set_release(id, std::move(reply.value.release));
+               reply.value.condition.space = spaces_[id];
                gossip_.set_condition(id, std::move(reply.value.condition));
              });
 }
@@ -104,6 +108,19 @@ void HealthWatch::ask_older(NodeId id, const std::string& address) {
              });
 }
 
+// That of a node with an older release stays unknown.
+void HealthWatch::ask_for_space() {
+  if (!core_.ready || Clock::now() - spaces_asked_ < std::chrono::seconds(5)) return;
+  spaces_asked_ = Clock::now();
+  for (const auto& [id, node] : core_.metadata->nodes()) {
+    if (id == core_.self() || !gossip_.is_heard(id)) continue;
+    core_.send(node.address, message::AskSpace{}, core_.node_timeout(),
+               [this, from = id](const Response<stream::DiskSpace>& reply) {
+                 spaces_[from] = reply.value;
+               });
+  }
+}
+
 NodeCondition HealthWatch::assess() {
   NodeCondition disk = assess_disk();
   NodeCondition contact = assess_contact();
@@ -121,6 +138,8 @@ NodeCondition HealthWatch::assess() {
   }
   if (has_dead_disk(disk.health)) return disk;
   if (contact.health != Health::up) return contact;
+  if (core_.disk_full && core_.broker.disk->lacks_inodes())
+    return {Health::disk_full, stream::inode_shortage};
   if (core_.disk_full) return full_disk_condition();
   if (disk.health != Health::up || has_caught_up_) return disk;
   if (replicas_.is_opening()) return {Health::catching_up, "it is opening its replicas"};

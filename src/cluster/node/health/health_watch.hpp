@@ -1,6 +1,7 @@
 // HealthWatch: decides this node's health, and exchanges it and the findings with the other nodes.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 
@@ -41,6 +42,7 @@ class HealthWatch {
   void renew_findings();
   void ask(NodeId id, const std::string& address);
   void ask_older(NodeId id, const std::string& address);
+  void ask_for_space();
   NodeCondition assess();
   NodeCondition assess_disk();
   NodeCondition assess_contact();
@@ -58,6 +60,8 @@ class HealthWatch {
   bool is_collecting_ = false;
   std::set<NodeId> asking_;
   Clock::time_point asked_{};
+  std::map<NodeId, stream::DiskSpace> spaces_;  // as the other nodes have last told
+  Clock::time_point spaces_asked_{};
   Suspicion slow_;
   Suspicion alone_;
   Suspicion offline_;
