@@ -7,7 +7,7 @@
  *   record_count: number, records_in: number, bytes_in: number, bytes_out: number,
  *   replicas: number, write_quorum: number, read_quorum: number,
  *   partitions_under_replicated: number, partitions_damaged: number, archived_bytes?: number,
- *   compacted: boolean, held_back?: number}} Topic
+ *   compacted: boolean, held_back?: number, retention_ms?: number, retention_bytes?: number}} Topic
  * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
  *   leader: number | null, replicas: {node: number, in_sync: boolean, lag: number | null}[],
  *   error?: string, damage?: string[], archived_bytes?: number, held_back?: number}} Partition
@@ -37,6 +37,7 @@
  *   partitions: (Jobs & {topic: string, partition: number, offset: number | null})[]}} QueueDetail
  * @typedef {{id: number, address: string, rack: string, state: string, alive: boolean,
  *   health: string, health_reason: string, version: string | null,
+ *   endpoints: Record<string, string>, disk_bytes: number | null, disk_available_bytes: number | null,
  *   replicas: number, leaders: number, replicas_out_of_sync: number, replicas_adding: number,
  *   replicas_removing: number}} ClusterNode
  * @typedef {{clustered: boolean, ready: boolean, node: number | null, controller: number | null,

@@ -1,7 +1,7 @@
 // The nodes of the cluster, and the partitions that need attention.
 import { request } from './api.js';
 import { badge, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
-import { count } from './format.js';
+import { count, size } from './format.js';
 import { findingsPanel } from './outage.js';
 
 /**
@@ -33,6 +33,19 @@ function nodeStatus(node) {
 const moves = (adding, removing) =>
   [adding && `adding ${adding}`, removing && `removing ${removing}`].filter(Boolean).join(', ');
 
+/** @param {ClusterNode} node */
+function clientAddresses(node) {
+  // An address without a host has that of the node's own address.
+  const host = node.address.slice(0, node.address.lastIndexOf(':'));
+  return h('div', {}, ...Object.entries(node.endpoints).map(([listener, address]) =>
+    h('div', {}, h('span', { class: 'muted' }, `${listener} `), h('code', {}, address.startsWith(':') ? host + address : address))));
+}
+
+/** @param {ClusterNode} node */
+const diskUse = ({ disk_bytes: total, disk_available_bytes: available }) => (total && available !== null
+  ? h('div', {}, `${Math.floor(100 * (1 - available / total))}%`, h('div', { class: 'muted' }, `${size(available)} free`))
+  : 'unknown');
+
 /** @param {Cluster} cluster */
 const nodeTable = (cluster) => table(cluster.nodes, [
   { title: 'Node', cell: (node) => `${node.id}` },
@@ -44,9 +57,11 @@ const nodeTable = (cluster) => table(cluster.nodes, [
       node.id === cluster.node && badge('this node', 'muted')),
   },
   { title: 'Address', cell: (node) => h('code', {}, node.address) },
+  { title: 'Client addresses', cell: clientAddresses },
   { title: 'Rack', cell: (node) => node.rack },
   { title: 'Version', cell: (node) => node.version ?? 'unknown' },
   { title: 'Moves', cell: (node) => moves(`${node.replicas_adding || ''}`, `${node.replicas_removing || ''}`) },
+  { title: 'Disk use', numeric: true, cell: diskUse },
   { title: 'Replicas', numeric: true, cell: (node) => count(node.replicas) },
   { title: 'Leaders', numeric: true, cell: (node) => count(node.leaders) },
   { title: 'Out of sync', numeric: true, cell: (node) => count(node.replicas_out_of_sync) },

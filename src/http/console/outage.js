@@ -1,14 +1,16 @@
 // The broker's findings, and the topics that an outage affects.
 import { request } from './api.js';
 import { badge, card, h, link, poll, show, stack } from './dom.js';
-import { count } from './format.js';
+import { count, duration } from './format.js';
 
 /**
  * @typedef {{name: string, partition_count: number, partitions_leaderless: number,
  *   partitions_below_quorum: number, partitions_degraded: number}} AffectedTopic
  * @typedef {{affected_topics: AffectedTopic[], affected_topic_count: number}} Affected
  * @typedef {{severity: string, check: string, problem: string, remedy: string, node?: number,
- *   topic?: string, group?: string}} Finding
+ *   topic?: string, group?: string, age_ms?: number,
+ *   caused_by?: {check: string, node?: number, topic?: string}}} Finding
+ * @typedef {{cause: Finding, consequences: Finding[]}} Fault
  */
 
 const SHOWN_MAX = 10;
@@ -33,10 +35,40 @@ export function affectedTopics({ affected_topics: topics, affected_topic_count: 
 /** @param {string} text */
 const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
-/** @type {(findings: Finding[], style: string) => HTMLElement | string} */
-const findingList = (findings, style) => (findings.length
-  ? h('div', { class: style, role: 'alert' }, h('ul', {}, ...findings.map((one) =>
-    h('li', {}, h('strong', {}, sentence(one.problem)), ` ${sentence(one.remedy)}`))))
+/**
+ * A consequence follows its cause. It stands alone if the page leaves that out.
+ * @param {Finding[]} findings
+ */
+function faultsOf(findings) {
+  /** @type {Fault[]} */
+  const faults = [];
+  for (const one of findings) {
+    const [last, link] = [faults.at(-1), one.caused_by];
+    if (last && link && link.check === last.cause.check && link.node === last.cause.node && link.topic === last.cause.topic) {
+      last.consequences.push(one);
+    } else faults.push({ cause: one, consequences: [] });
+  }
+  return faults;
+}
+
+/** @param {Fault} fault */
+const isError = ({ cause, consequences }) => [cause, ...consequences].some((one) => one.severity === 'error');
+
+/**
+ * In whole minutes, so that a refresh rarely replaces the text.
+ * @param {Finding} finding
+ */
+const age = ({ age_ms: ms = 0 }) => (ms < 60_000 ? '' : h('span', { class: 'muted' }, ` For ${duration(ms - (ms % 60_000))}.`));
+
+/** @param {Fault} fault */
+const faultItem = ({ cause, consequences }) => h('li', {}, h('strong', {}, sentence(cause.problem)),
+  ` ${sentence(cause.remedy)}`, age(cause), consequences.length
+    ? h('ul', { class: 'consequences', 'aria-label': 'Consequences' }, ...consequences.map((one) => h('li', {}, sentence(one.problem))))
+    : '');
+
+/** @type {(faults: Fault[], style: string) => HTMLElement | string} */
+const faultList = (faults, style) => (faults.length
+  ? h('div', { class: style, role: 'alert' }, h('ul', {}, ...faults.map(faultItem)))
   : '');
 
 /**
@@ -51,12 +83,9 @@ function pollFindings(signal, path, wanted, intervalMs) {
   let all;
   const update = () => {
     if (!all) return;
-    const findings = all.filter(wanted);
-    if (!findings.length) panel.replaceChildren();
-    else {
-      show(panel, stack(findingList(findings.filter((one) => one.severity === 'error'), 'alert'),
-        findingList(findings.filter((one) => one.severity !== 'error'), 'alert caution')));
-    }
+    const faults = faultsOf(all.filter(wanted));
+    if (!faults.length) panel.replaceChildren();
+    else show(panel, stack(faultList(faults.filter(isError), 'alert'), faultList(faults.filter((one) => !isError(one)), 'alert caution')));
   };
   poll(signal, () => request(path, { signal }).then((reply) => {
     all = reply.findings;

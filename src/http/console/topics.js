@@ -3,7 +3,7 @@ import { listTopics, request, topicPath } from './api.js';
 import { leaderCell, replicaBadges } from './cluster.js';
 import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
-import { count, size } from './format.js';
+import { count, duration, size } from './format.js';
 import { consumersTab } from './groups.js';
 import { findingsOf } from './outage.js';
 import { RecordBrowser } from './record_browser.js';
@@ -23,8 +23,20 @@ const archivedColumn = (rows) => (rows.some((row) => row.archived_bytes) ? [{
   cell: (/** @type {{archived_bytes?: number}} */ row) => (row.archived_bytes ? size(row.archived_bytes) : ''),
 }] : []);
 
-/** @param {Topic[]} topics */
-export function topicTable(topics) {
+/** @param {Topic} topic */
+function retention({ retention_ms: age, retention_bytes: bytes }) {
+  if (age === undefined) return '';
+  return [age && duration(age), bytes && `${size(bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited';
+}
+
+const settingColumns = [
+  { title: 'Replicas', numeric: true, cell: (/** @type {Topic} */ topic) => count(topic.replicas) },
+  { title: 'Write quorum', numeric: true, cell: (/** @type {Topic} */ topic) => count(topic.write_quorum) },
+  { title: 'Retention', numeric: true, cell: retention },
+];
+
+/** @type {(topics: Topic[], withSettings?: boolean) => HTMLElement} */
+export function topicTable(topics, withSettings = false) {
   if (!topics.length) return notice('No topics yet', 'Create one, or produce to it with any client.');
   return table(topics, [
     {
@@ -36,6 +48,7 @@ export function topicTable(topics) {
         topic.compacted ? badge('compacted', 'muted') : '', ' ', heldBackBadge(topic)),
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
+    ...(withSettings ? settingColumns : []),
     { title: 'Records', numeric: true, cell: (topic) => (topic.compacted ? `${count(topic.record_count)} offsets` : count(topic.record_count)) },
     { title: 'Size', numeric: true, cell: (topic) => size(topic.size_bytes) },
     ...archivedColumn(topics),
@@ -52,7 +65,7 @@ export function topicsPage(signal) {
     const wanted = search.value.trim().toLowerCase();
     const shown = topics.filter((topic) => topic.name.toLowerCase().includes(wanted));
     show(list, card('', topics.length && !shown.length
-      ? notice('No topic matches', 'Change the filter.') : topicTable(shown)));
+      ? notice('No topic matches', 'Change the filter.') : topicTable(shown, true)));
   };
   search.addEventListener('input', render);
   const status = poll(signal, async () => {

@@ -169,7 +169,17 @@ async function outages() {
     await alert(`Node ${third.id} at 127.0.0.1:`);
     await entry(page, 'orders').getByText('3 of 3 under-replicated').waitFor();
     await alert("Replicas are missing or behind in 3 partitions of 'orders'");
+    await until('one cause', async () => await page.getByRole('alert').locator('strong').count() === 1);
+    await page.getByRole('list', { name: 'Consequences' }).getByText("partitions of 'orders'").waitFor();
     await shot(page, 'outage-one');
+    await page.getByRole('link', { name: 'Cluster', exact: true }).click();
+    await page.getByRole('row').filter({ hasText: 'this node' }).filter({ hasText: node.kafka }).getByText(/ free$/).waitFor();
+    await alert(`Node ${third.id} at 127.0.0.1:`);
+    await shot(page, 'outage-one-cluster');
+    await page.getByRole('link', { name: 'Topics', exact: true }).click();
+    await page.getByRole('row').filter({ hasText: 'orders' }).getByRole('cell', { name: /days$|^unlimited$/ }).waitFor();
+    await shot(page, 'outage-one-topics');
+    await page.getByRole('link', { name: 'Overview', exact: true }).click();
   });
   await step('a majority is down', async () => {
     await second.stop();

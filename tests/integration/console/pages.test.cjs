@@ -143,6 +143,7 @@ const steps = {
     const node = (id, more) => ({
       id, address: `10.0.0.${id}:7000`, rack: `rack-${id}`, state: 'active', alive: true, replicas: 9, leaders: 4,
       health: more?.alive === false ? 'down' : 'up', health_reason: '', version: id === 2 ? '0.3' : '0.4.0',
+      endpoints: { kafka: ':9092' }, disk_bytes: id === 2 ? null : 4 << 20, disk_available_bytes: id === 2 ? null : id << 20,
       replicas_out_of_sync: 0, replicas_adding: 0, replicas_removing: 0, ...more,
     });
     await page.route('**/v1/cluster', (route) => route.fulfill({
@@ -167,6 +168,7 @@ const steps = {
     await page.getByText('3 of 4').waitFor();
     await page.getByRole('cell', { name: '0.3', exact: true }).waitFor();
     await page.getByText('adding 2, removing 4').waitFor();
+    await page.getByRole('row').filter({ hasText: 'kafka 10.0.0.1:9092' }).getByRole('cell', { name: '75% 1 MiB free' }).waitFor();
     assert.equal(await page.getByText('3: out of sync').count(), 2);
     assert.equal(await page.getByText(MARKUP).count(), 1);
     await shot(page, 'cluster');
