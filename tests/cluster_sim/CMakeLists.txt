@@ -1,7 +1,7 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
-add_executable(varve_cluster_sim aim.cpp audit.cpp causes.cpp clients.cpp clocks.cpp contents.cpp
-                                 coverage.cpp custody.cpp diagnoses.cpp disk_model.cpp durability.cpp
-                                 fetch_sessions.cpp floods.cpp inspections.cpp keepsakes.cpp
+add_executable(varve_cluster_sim aim.cpp alarms.cpp audit.cpp causes.cpp clients.cpp clocks.cpp
+                                 contents.cpp coverage.cpp custody.cpp diagnoses.cpp disk_model.cpp
+                                 durability.cpp fetch_sessions.cpp floods.cpp inspections.cpp keepsakes.cpp
                                  ledger.cpp losses.cpp machines.cpp main.cpp memberships.cpp node.cpp
                                  offsets.cpp operations.cpp outages.cpp outsider.cpp pipeline.cpp
                                  plan.cpp progress.cpp promises.cpp queues.cpp replicas.cpp run.cpp
@@ -25,13 +25,16 @@ endfunction()
 # A seed takes another course whenever the brokers change, so a test names what it must reach.
 varve_add_sweep("cluster sim: brokers keep their promises in rare operations" cluster_sim varve_cluster_sim
                 BRIEF --seed 0 --seeds 23 --reach strike.after_restart
-                FULL --seed 0 --seeds 66 --reach strike.after_restart)
+                FULL --seed 0 --seeds 68 --reach strike.after_restart)
 varve_cluster_sim_test("a restored cluster claims its archive" --plan restore-archive --reach step.claim)
 varve_cluster_sim_test("a remount counts as a lost cache" --plan lose-cache
                        --reach step.remount_all,event.write_cache_lost)
 varve_cluster_sim_test("a queue with blocked dead letters has a finding at a held level"
                        --plan block-dead-letters --with held-level
                        --reach explained.dead-letters-blocked,explained.queue-full)
+varve_cluster_sim_test("routine changes raise no error" --plan routine --seeds 2)
+varve_cluster_sim_test("a budget that is too low is a finding" --scenario low-budget --seeds 4)
+varve_cluster_sim_test("an unforeseen error is a finding" --scenario unforeseen-error --seeds 2)
 
 function(varve_cluster_sim_long_test name)
   varve_cluster_sim_test("${name}" --plan long ${ARGN})

@@ -21,6 +21,7 @@ ActionTable operator_actions();
 ActionTable loss_actions();
 ActionTable flood_actions();
 bool stop_if_allowed(Scene& scene);
+bool change_routinely(Scene& scene);
 bool freeze_queue(Scene& scene, QueueLedger::Freeze how);
 
 // See draw_scenario().
@@ -30,6 +31,8 @@ void clock_jump(Scene& scene);
 void disk_model(Scene& scene);
 void old_sole_voter(Scene& scene);
 void backup_yields(Scene& scene);
+void low_budget(Scene& scene);
+void unforeseen_error(Scene& scene);
 
 // Each request goes to any node.
 stream::BackupChannel backup_channel(World& world);
@@ -40,6 +43,7 @@ inline ActionTable all_actions() {
   all.merge(loss_actions());
   all.merge(flood_actions());
   all["stop_if_allowed"] = stop_if_allowed;
+  all["change_routinely"] = change_routinely;
   all["delay_jobs"] = [](Scene& s) { return freeze_queue(s, QueueLedger::Freeze::delay); };
   all["block_dead_letters"] = [](Scene& s) { return freeze_queue(s, QueueLedger::Freeze::reject); };
   return all;

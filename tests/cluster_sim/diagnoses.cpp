@@ -17,12 +17,6 @@ stream::Findings diagnose_on(Node& node) {
   return all;
 }
 
-std::string describe_findings(const stream::Findings& all) {
-  std::string text;
-  for (const stream::Finding& one : all) text += fmt::format("[{}: {}] ", one.check, one.cause);
-  return all.empty() ? "no finding" : text;
-}
-
 bool commits_offset(stream::Service& service, const stream::TopicPartition& of) {
   return service.ask(stream::CommitOffsets{{"insistent"}, {{of, 0}}}).items.at(0) ==
          stream::Errc::none;
@@ -50,6 +44,12 @@ bool reads_newest(stream::Service& service, const stream::TopicPartition& from, 
 }
 
 }  // namespace
+
+std::string describe_findings(const stream::Findings& all) {
+  std::string text;
+  for (const stream::Finding& one : all) text += fmt::format("[{}: {}] ", one.check, one.cause);
+  return all.empty() ? "no finding" : text;
+}
 
 void Diagnoses::insist(Node& node, stream::Broker& broker) {
   stream::Service& service = *broker.service();
@@ -141,6 +141,10 @@ bool Diagnoses::names_cause(const stream::Finding& finding, const Wait& wait) co
   const bool reads_old = is_job || request == Request::read_oldest;
   if (finding.check == "queue-full" || finding.check == "dead-letters-blocked")
     return is_job && world_.features.queues && finding.scope.group == "workers";
+  // Of the codes with which requests fail, only this one comes with a cause.
+  const auto has = [&](const char* text) { return finding.cause.find(text) != std::string::npos; };
+  if (finding.check == "offline" && has(" fail ") && !has(" with storage_error"))
+    return false;
   if (finding.check == "open-transaction") return is_job || request == Request::read_newest;
   if (!is_job && !topic.empty() && !is_own_log && topic != wait.subject.topic) return false;
   if (finding.check == "damaged" && reads_old && has_lost_records(topic)) return true;
@@ -230,10 +234,13 @@ bool Diagnoses::is_lasting(const stream::Finding& finding) const {
       world_.ledger.has_excuses() || std::ranges::any_of(faulty_at_, [](const auto& one) {
         return one.first.first == Fault::data;
       });
+  const bool has_failed_sync = faulty_at_.lower_bound({Fault::failed, 0}) !=
+                               faulty_at_.upper_bound({Fault::failed, INT32_MAX});
   // The last two are about the application. Its groups commit only now and then, and its workers
   // fail enough jobs to fill their small queue.
   return ((finding.check == "kept-copies" || finding.check == "journal-damaged") &&
           has_lost_data) ||
+         (finding.check == "journal-damaged" && has_failed_sync) ||
          (finding.check == "damaged" && has_lost_records(finding.scope.topic)) ||
          (finding.check == "upgrade-held" && world_.upgrade.may_be_held()) ||
          finding.check == "never-committed" ||

@@ -10,6 +10,8 @@ namespace varve::cluster_sim {
 
 struct World;
 
+std::string describe_findings(const stream::Findings& all);
+
 class Diagnoses {
  public:
   static constexpr Time limit = 30s;

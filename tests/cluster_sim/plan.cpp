@@ -413,7 +413,8 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
                     .link_latency = 200us,
                     .topics = {{"t0", 6, 3, 2}},
                     .is_light = true};
-  if (name == "clock-jump" || name == "disk-model") {
+  const bool may_be_single = name == "low-budget" || name == "unforeseen-error";
+  if (name == "clock-jump" || name == "disk-model" || (may_be_single && seed % 2 == 0)) {
     features.nodes = 1;
     features.is_cluster = false;
     features.topics = {{"t0", 2, 1, 1}};

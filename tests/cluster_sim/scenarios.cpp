@@ -279,6 +279,8 @@ const std::map<std::string_view, void (*)(Scene&)>& scenarios() {
       {"hung-follower", hung_follower},
       {"old-sole-voter", old_sole_voter},
       {"backup-yields", backup_yields},
+      {"low-budget", low_budget},
+      {"unforeseen-error", unforeseen_error},
       {"disk-model", disk_model},
       {"idle-cache", idle_cache},
       {"cache-setting", cache_setting},

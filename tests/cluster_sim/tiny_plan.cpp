@@ -84,7 +84,8 @@ constexpr Operation operations[] = {
     {"upgrade", 3, "held-level", "fault finish_upgrade fault aim:3 fault", "event.cluster_upgraded",
      "event.cluster_upgraded"},
     {"rotate-key", 0, "encryption", "fault rotate_key fault", "", "step.rotate_key"},
-    {"import", 1, "", "wait:1 fault import crash_again heal:3 fault", "", "step.import"}};
+    {"import", 1, "", "wait:1 fault import crash_again heal:3 fault", "", "step.import"},
+    {"routine", 4, "", "change_routinely", "", "step.change_routinely"}};
 
 Words split(std::string_view text, char separator) {
   Words words;

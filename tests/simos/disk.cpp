@@ -88,7 +88,8 @@ int Disk::admit_change(bool needs_space) {
   scheduler().sleep(10us);  // so that a crash can separate two changes
   while (hangs) scheduler().sleep(100ms);
   if (std::exchange(fails_once, false) || has_failed) return EIO;
-  return needs_space && is_full ? ENOSPC : 0;
+  if (!needs_space) return 0;
+  return is_full ? ENOSPC : growth_error;
 }
 
 std::string Disk::Inode::durable_page(std::size_t position, std::size_t size) const {

@@ -69,6 +69,7 @@ class Disk {
   bool is_full = false;
   bool has_failed = false;  // all changes and syncs fail
   bool fails_once = false;  // only the next one does
+  int growth_error = 0;     // of each call that creates a file or a folder, or extends a file
   bool fails_reads = false;
   bool hangs = false;
   int boot_id = next_boot_id();  // changes with each power cut

@@ -47,7 +47,9 @@ bool is_aligned(int fd, std::span<const iovec> pieces, off_t position) {
 }
 
 bool admits_write(int fd, off_t end) {
-  return own_disk() == nullptr || admits(own_disk()->is_full && end > file_size_of(fd));
+  if (own_disk() == nullptr) return true;
+  const bool may_refuse = own_disk()->is_full || own_disk()->growth_error != 0;
+  return admits(may_refuse && end > file_size_of(fd));
 }
 
 // A direct write only reaches the device's cache, so it needs a sync like any other.
