@@ -58,6 +58,8 @@ def with_prefix(text: str, prefix: str) -> str:
 def text_of(path: Path, prefix: str = "VARVE_") -> str:
     text = DROPPED_LINE.sub("", OWN_INCLUDE.sub("", read(path)))
     text = NAMESPACE.sub(r"VARVE_SCOPE_BEGIN\n\g<0>VARVE_SCOPE_END\n", text)
+    if path.parent == ROOT / "src/c":  # its alias would take a global name from the application
+        text = re.sub(r"(?<![\w:])c::", "varve::c::", text.replace("namespace c = varve::c;", ""))
     # A C compiler takes a digit separator for an open quote, even in a part that it skips.
     text = NUMBER.sub(lambda match: match[0].replace("'", "") if match[1] else match[0], text)
     return f"// ---- {path.relative_to(ROOT)}\n{with_prefix(text, prefix)}\n"

@@ -25,6 +25,8 @@ BESIDE_XXHASH = """
 #define VARVE_PRIVATE
 #include "varve.hpp"
 
+int c;  // the sources of the C API use this name
+
 int main() {
   std::vector<std::byte> data;
   for (unsigned size = 0; size < 3000; ++size) {

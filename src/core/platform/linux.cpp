@@ -42,6 +42,15 @@ timespec to_timespec(std::chrono::nanoseconds time) noexcept {
   return result;
 }
 
+// musl's sched_getscheduler() always fails.
+int scheduling_policy(pid_t thread) noexcept {
+  return static_cast<int>(::syscall(SYS_sched_getscheduler, thread)) & ~SCHED_RESET_ON_FORK;
+}
+
+bool is_ordinary_policy(int policy) noexcept {
+  return policy == SCHED_OTHER || policy == SCHED_BATCH || policy == SCHED_IDLE;
+}
+
 // A main thread with fewer cores than the caller, or with a real-time policy, is itself a special
 // worker. Background work must not compete with it.
 void give_main_thread_cores(pthread_t thread) noexcept {
@@ -52,14 +61,10 @@ void give_main_thread_cores(pthread_t thread) noexcept {
   if (::sched_getaffinity(0, size, inherited.data()) != 0 ||
       ::sched_getaffinity(::getpid(), size, wanted.data()) != 0 ||
       CPU_EQUAL_S(size, inherited.data(), wanted.data()) ||
-      CPU_COUNT_S(size, wanted.data()) < CPU_COUNT_S(size, inherited.data()))
+      CPU_COUNT_S(size, wanted.data()) < CPU_COUNT_S(size, inherited.data()) ||
+      !is_ordinary_policy(scheduling_policy(::getpid())))
     return;
   (void)::pthread_setaffinity_np(thread, size, wanted.data());
-}
-
-// musl's sched_getscheduler() always fails.
-int scheduling_policy(pid_t thread) noexcept {
-  return static_cast<int>(::syscall(SYS_sched_getscheduler, thread)) & ~SCHED_RESET_ON_FORK;
 }
 
 int nice_value(pid_t thread) noexcept {
@@ -68,9 +73,8 @@ int nice_value(pid_t thread) noexcept {
 
 void give_main_thread_policy(pthread_t thread) noexcept {
   const int wanted = scheduling_policy(::getpid());
-  const bool is_ordinary = wanted == SCHED_OTHER || wanted == SCHED_BATCH || wanted == SCHED_IDLE;
   const sched_param no_priority{};
-  if (is_ordinary && wanted != scheduling_policy(0))
+  if (is_ordinary_policy(wanted) && wanted != scheduling_policy(0))
     (void)::pthread_setschedparam(thread, wanted, &no_priority);
 }
 
