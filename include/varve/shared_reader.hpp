@@ -38,7 +38,8 @@ class VARVE_EXPORT SharedReader {
   // Returns a copy of the next record, or nullopt if none comes within `timeout`. If there is none,
   // it first commits what done() has not: a position after damage, or one whose commit has failed.
   //
-  // Errors: Errc::corrupt tells one caller of damage, and the next call continues after it.
+  // Errors: Errc::corrupt tells one caller of damage, and the next call continues after it. On a
+  // replica, calls return it until the records are repaired, and the position stays before them.
   // Errc::closed after stop(), Errc::invalid_argument (the Reader has no name), and those of
   // Reader::next, Reader::wait and Reader::commit.
   Result<std::optional<OwnedRecord>> take(std::chrono::milliseconds timeout);

@@ -100,7 +100,7 @@ class Cursor:
         self._calls = 0  # that use the handle
         self._waits: set[_loop.Wait] = set()
         self._commit_numbers = itertools.count(1)
-        self._newest_commit = (0, 0)  # the number and offset of the last one that has started
+        self._started_commits: list[tuple[int, int]] = []  # numbers and offsets, in any order
         self._stored_commit = 0  # the number of the last one that was stored
         cursors.add(self)
 
@@ -181,7 +181,7 @@ class Cursor:
         if offset > self.block.offset:  # the library would accept what was read ahead
             raise Error(Code.INVALID_ARGUMENT,
                         f"cannot commit offset {offset}: the reader is only at {self.block.offset}")
-        self._newest_commit = (number := next(self._commit_numbers), offset)
+        self._started_commits.append((number := next(self._commit_numbers), offset))
         return number
 
     @_uses_handle
@@ -189,9 +189,11 @@ class Cursor:
         """Threads get here in any order, so each stores the newest commit in place of its own."""
         self._open()
         if number > self._stored_commit:
-            newest, offset = self._newest_commit
+            started = self._started_commits[:]
+            newest, offset = max(started)
             lib.varve_reader_commit_at(self._handle, offset)
             self._stored_commit = newest
+            del self._started_commits[:len(started)]
 
     @_uses_handle
     def give_back(self) -> None:

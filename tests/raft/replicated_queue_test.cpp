@@ -3,6 +3,7 @@
 #include <future>
 #include <string>
 
+#include "support/log_files.hpp"
 #include "trio.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/shared_reader.hpp"
@@ -143,6 +144,26 @@ TEST_CASE("queue: a pool's position is its first unfinished job", "[raft][reader
     const auto next = queue.log(queue.leader()).open_reader("w");
     return next && next->next_offset() == Offset{21};
   }));
+}
+
+TEST_CASE("queue: a pool waits for the repair of damaged jobs", "[raft][readers]") {
+  Queue queue(true);
+  const std::size_t follower = (queue.leader() + 1) % 3;
+  Log& log = queue.log(follower);
+  SharedReader jobs(log.open_reader("w").value());
+  queue.add(30);
+  REQUIRE(comes_true([&] { return log.high_watermark() == Offset{30}; }));
+  const std::string name = log.segments().front().file;
+  StorageBackend& disk = *queue.disks.at(follower);
+  const Position body = record_frames_of(copy_files(disk).at(name)).at(0).position + 60;
+  REQUIRE(disk.open(name, OpenMode::write).value()->write_at(body, bytes("damage")));
+
+  for (Offset next{}; next < Offset{30};) {
+    const auto taken = jobs.take(30s);
+    if (!taken.has_value() && taken.error() == Errc::corrupt) continue;
+    REQUIRE(taken.value().value().offset == next);
+    next = next + 1;
+  }
 }
 
 TEST_CASE("queue: a forwarding follower has the name to itself", "[raft][readers]") {

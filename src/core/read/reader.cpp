@@ -138,7 +138,9 @@ Result<bool> Reader::Impl::await(std::uint64_t offset, std::uint64_t seen, const
 // Discards what is cached about the log after its suffix was truncated. Returns where that was.
 std::uint64_t Reader::Impl::acknowledge_truncations() noexcept {
   cursor_.invalidate();
-  return core_->truncations.lowest_since(cursor_.frame().truncations_seen);
+  const std::uint64_t end = core_->truncations.lowest_since(cursor_.frame().truncations_seen);
+  if (name_) name_->dropped_below = std::min(name_->dropped_below, end);
+  return end;
 }
 
 // Fails if the reader is past a truncation, because the next records would not continue those that

@@ -1,6 +1,7 @@
 #include "varve/shared_reader.hpp"
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <set>
@@ -57,6 +58,20 @@ struct SharedReader::Impl {
     return unfinished.empty() ? reader.next_offset() : *unfinished.begin();
   }
 
+  // Other replicas have the damaged records, and would delete them after a commit beyond them.
+  template <class T>
+  bool awaits_repair(const Result<T>& result) const {
+    return !result.has_value() && result.error() == Errc::corrupt &&
+           reader.impl_->core_->replicated;
+  }
+
+  // Before take() returns an error that may last, so that its callers do not spin.
+  void pause(Lock& lock, detail::Deadline until) {
+    detail::be_called_in(until, std::chrono::milliseconds(100));
+    may_take.wait_until(lock, until.value_or(detail::Deadline::value_type()),
+                        [this] { return stopped.load(); });
+  }
+
   Result<std::optional<OwnedRecord>> read() {
     // If the copy cannot be made, the record must be read again.
     struct Undo {
@@ -66,7 +81,10 @@ struct SharedReader::Impl {
         if (to) of.seek(*to);
       }
     };
-    VARVE_TRY_ASSIGN(const auto record, reader.next());
+    const Offset from = reader.next_offset();
+    const auto next = reader.next();
+    if (awaits_repair(next)) reader.seek(from);
+    VARVE_TRY_ASSIGN(const auto record, next);
     if (!record) return std::optional<OwnedRecord>();
     Undo undo{reader, record->offset};
     std::optional<OwnedRecord> job = to_owned(*record);
@@ -143,11 +161,16 @@ Result<std::optional<OwnedRecord>> SharedReader::take(std::chrono::milliseconds 
   const Impl::Call call(self.takers, self.may_take);
   while (!self.stopped.load()) {
     auto job = self.read();
+    if (self.awaits_repair(job)) self.pause(lock, deadline);
     if (!job.has_value() || *job) return job;
     if (self.committers == 0 && self.committed < self.position()) {
-      const Impl::Call committing(self.committers, self.may_commit);
-      VARVE_TRY(self.commit(lock));
-      continue;
+      const auto stored = [&] {
+        const Impl::Call committing(self.committers, self.may_commit);
+        return self.commit(lock);
+      }();
+      if (stored) continue;
+      self.pause(lock, deadline);
+      return stored.error();
     }
     VARVE_TRY_ASSIGN(const bool is_worth_reading, self.wait(lock, deadline));
     if (!is_worth_reading && !self.stopped.load()) return job;
