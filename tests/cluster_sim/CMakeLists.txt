@@ -34,7 +34,7 @@ varve_cluster_sim_test("a queue with blocked dead letters has a finding at a hel
                        --reach explained.dead-letters-blocked,explained.queue-full)
 varve_cluster_sim_test("routine changes raise no error" --plan routine --seeds 2)
 varve_cluster_sim_test("a budget that is too low is a finding" --scenario low-budget --seeds 4)
-varve_cluster_sim_test("an unforeseen error is a finding" --scenario unforeseen-error --seeds 2)
+varve_cluster_sim_test("an unforeseen error is a finding" --scenario unforeseen-error --seeds 4)
 
 function(varve_cluster_sim_long_test name)
   varve_cluster_sim_test("${name}" --plan long ${ARGN})

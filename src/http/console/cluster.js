@@ -34,17 +34,26 @@ const moves = (adding, removing) =>
   [adding && `adding ${adding}`, removing && `removing ${removing}`].filter(Boolean).join(', ');
 
 /** @param {ClusterNode} node */
-function clientAddresses(node) {
+function addresses(node) {
   // An address without a host has that of the node's own address.
   const host = node.address.slice(0, node.address.lastIndexOf(':'));
-  return h('div', {}, ...Object.entries(node.endpoints).map(([listener, address]) =>
-    h('div', {}, h('span', { class: 'muted' }, `${listener} `), h('code', {}, address.startsWith(':') ? host + address : address))));
+  return h('div', {}, ...[['cluster', node.address], ...Object.entries(node.endpoints)].map(([listener, address]) =>
+    h('div', { class: 'unbroken' }, h('span', { class: 'muted' }, `${listener} `),
+      h('code', {}, address.startsWith(':') ? host + address : address))));
 }
 
 /** @param {ClusterNode} node */
 const diskUse = ({ disk_bytes: total, disk_available_bytes: available }) => (total && available !== null
   ? h('div', {}, `${Math.floor(100 * (1 - available / total))}%`, h('div', { class: 'muted' }, `${size(available)} free`))
   : 'unknown');
+
+/**
+ * A column that is left out while it is empty, so that the others fit.
+ * @param {Cluster} cluster
+ * @param {string} title
+ * @param {(node: ClusterNode) => string} cell
+ */
+const optionalColumn = (cluster, title, cell) => (cluster.nodes.some(cell) ? [{ title, cell }] : []);
 
 /** @param {Cluster} cluster */
 const nodeTable = (cluster) => table(cluster.nodes, [
@@ -56,11 +65,10 @@ const nodeTable = (cluster) => table(cluster.nodes, [
       node.id === cluster.coordinator && badge('coordinator', 'muted'),
       node.id === cluster.node && badge('this node', 'muted')),
   },
-  { title: 'Address', cell: (node) => h('code', {}, node.address) },
-  { title: 'Client addresses', cell: clientAddresses },
-  { title: 'Rack', cell: (node) => node.rack },
+  { title: 'Addresses', cell: addresses },
+  ...optionalColumn(cluster, 'Rack', (node) => node.rack),
   { title: 'Version', cell: (node) => node.version ?? 'unknown' },
-  { title: 'Moves', cell: (node) => moves(`${node.replicas_adding || ''}`, `${node.replicas_removing || ''}`) },
+  ...optionalColumn(cluster, 'Moves', (node) => moves(`${node.replicas_adding || ''}`, `${node.replicas_removing || ''}`)),
   { title: 'Disk use', numeric: true, cell: diskUse },
   { title: 'Replicas', numeric: true, cell: (node) => count(node.replicas) },
   { title: 'Leaders', numeric: true, cell: (node) => count(node.leaders) },

@@ -487,8 +487,8 @@ Replication Replica::status() const {
   now.id = std::to_string(id());
   now.failure = failure_;
   if (!failure_ && !removed_by().empty())
-    now.failure.emplace(std::make_error_code(std::errc::operation_not_permitted),
-                        leaders_.removal_text());
+    now.failure = detail::make_error(std::make_error_code(std::errc::operation_not_permitted),
+                                     leaders_.removal_text(), {.cause = detail::Cause::rejected});
   now.repaired = repaired();
   now.differences = differences();
   now.epoch = {static_cast<std::uint32_t>(term())};

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "stream/base/removal.hpp"
 #include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -145,8 +146,7 @@ Result<void> ReplicatedPartition::shut_down(const Status& reason) {
 
 void ReplicatedPartition::on_changed(const Replication& now) {
   // A replica that was removed from its group stays open until its owner closes it.
-  if (now.failure && now.failure->code() != std::errc::operation_not_permitted)
-    return go_offline(*now.failure);
+  if (now.failure && !is_removal(*now.failure)) return go_offline(*now.failure);
   const bool continues = now.role == Replication::Role::leader && state().leads() &&
                          now.epoch == state().replication().epoch;
   state().set_replication(now, /*damaged=*/false);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "stream/api/checks.hpp"
+#include "stream/base/removal.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -198,7 +199,7 @@ void ReplicatedTable::on_changed(const Replication& state) {
   has_other_voters_ = std::ranges::count(state.members, true, &Replication::Member::votes) > 1;
   if (ports_.on_replication) ports_.on_replication(state);
   // A removed replica stays open, so that the leader can find it and have it start again.
-  if (!state.failure || state.failure->code() == std::errc::operation_not_permitted) return step();
+  if (!state.failure || is_removal(*state.failure)) return step();
   log_.reset();
   reopen_later(*state.failure);
 }
