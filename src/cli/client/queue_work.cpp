@@ -233,8 +233,8 @@ void add_queue_work_command(Command& queue) {
   work.flag("-f,--follow", request.follow, "Wait for new jobs, until interrupted");
   work.flag("--newline", request.newline,
             "End the job's value with a line break if it has none, as 'while read' needs");
-  const Flag hide = work.flag("--hide-password", request.hide_password,
-                              "Remove VARVE_PASSWORD from the command's environment");
+  const Flag hide =
+      work.flag("--hide-password", request.hide_password, "Run the command without VARVE_PASSWORD");
   work.flag("--keep-password", request.keep_password,
             "Let the command inherit VARVE_PASSWORD without a warning")
       .excludes(hide);
