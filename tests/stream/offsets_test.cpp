@@ -70,19 +70,26 @@ TEST_CASE("offsets: a shortened log takes no records while its groups cannot be 
   CHECK(rig.committed("g").offset == 2);
 }
 
-TEST_CASE("offsets: a commit that has failed does not return after a rewind") {
-  Rig rig([](BrokerOptions& options) { options.journal_bytes = 0; });
-  rig.create();
-  rig.produce(batch_of(Strings(5, "old")));
-  const bool has_offset = GENERATE(true, false);
-  REQUIRE(rig.commit({has_offset ? "g" : "other"}, 2) == Errc::none);
-  rig.volume->folder("_groups")->inject({.ops = {StorageOp::sync}, .times = 1'000'000});
-  REQUIRE(rig.commit({"g"}, 5) == Errc::coordinator_not_available);
-  rig.volume->clear_faults();
-  REQUIRE(rig.ask(RewindOffsets{{"t", 0}, rig.service().catalog().topic("t")->id, 2}) ==
-          Errc::none);
-  rig.restart();
-  CHECK(rig.committed("g").offset == (has_offset ? 2 : -1));
+TEST_CASE("offsets: a commit that has failed makes a rewind write, until a write succeeds") {
+  const GroupKey key{GroupKey::Kind::offset, "g", {"t", 0}};
+  const RewindOffsets request{key.partition, Uuid{1}, 2};
+  GroupOffsets offsets;
+  const auto current =
+      GENERATE(true, false) ? std::optional(StoredOffset{Uuid{1}, 2}) : std::nullopt;
+  offsets.apply(key, current);
+  offsets.begin_write({{key.encode(), StoredOffset{Uuid{1}, 5}.encode()}});
+  CHECK(offsets.end_write(false).empty());
+  offsets.begin_write({});  // a barrier undoes nothing
+  offsets.end_write(true);
+  CHECK(offsets.rewind("g", {key.partition, Uuid{1}, 5}).empty());
+
+  const Store::Changes undo = offsets.rewind("g", request);
+  REQUIRE(undo.size() == 1);
+  CHECK(undo[0].key == key.encode());
+  CHECK(undo[0].value == (current ? std::optional(current->encode()) : std::nullopt));
+  offsets.begin_write(undo);
+  offsets.end_write(true);
+  CHECK(offsets.rewind("g", request).empty());
 }
 
 TEST_CASE("offsets: one in an open transaction is rewound too") {
