@@ -175,6 +175,7 @@ void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   const double round_bytes = static_cast<double>(batch.encode().size()) * partitions;
   LeaderLoad load(leader.first, topic.name(), ends, batch, bytes_per_s > 0 ? 1 : 20, false);
   settle();
+  wait_until_steady(memory_reports, 0, 2.5, quick() ? 0 : 60);
 
   // At full speed it writes in steps, because the rate is not known.
   const double seconds = bytes_per_s > 0 ? steady_seconds() : 0;

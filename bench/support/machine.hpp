@@ -7,9 +7,11 @@
 #include <unistd.h>
 
 #include <array>
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <optional>
+#include <sstream>
 #include <string>
 
 #include "support/sample.hpp"
@@ -33,6 +35,18 @@ inline double machine_context_switches() {
   double count = 0;
   file >> count;
   require(file.good(), "cannot read /proc/stat");
+  return count;
+}
+
+// How often a virtual machine has returned free memory to its host, which stalls its disk.
+inline double memory_reports() {
+  std::ifstream file("/proc/interrupts");
+  double count = 0;
+  for (std::string line; std::getline(file, line);) {
+    if (!line.ends_with("-reporting_vq")) continue;
+    std::istringstream fields(line.substr(line.find(':') + 1));
+    for (std::uint64_t one = 0; fields >> one;) count += static_cast<double>(one);
+  }
   return count;
 }
 
