@@ -143,8 +143,7 @@ bool Diagnoses::names_cause(const stream::Finding& finding, const Wait& wait) co
     return is_job && world_.features.queues && finding.scope.group == "workers";
   // Of the codes with which requests fail, only this one comes with a cause.
   const auto has = [&](const char* text) { return finding.cause.find(text) != std::string::npos; };
-  if (finding.check == "offline" && has(" fail ") && !has(" with storage_error"))
-    return false;
+  if (finding.check == "offline" && has(" fail ") && !has(" with storage_error")) return false;
   if (finding.check == "open-transaction") return is_job || request == Request::read_newest;
   if (!is_job && !topic.empty() && !is_own_log && topic != wait.subject.topic) return false;
   if (finding.check == "damaged" && reads_old && has_lost_records(topic)) return true;
@@ -236,12 +235,15 @@ bool Diagnoses::is_lasting(const stream::Finding& finding) const {
       });
   const bool has_failed_sync = faulty_at_.lower_bound({Fault::failed, 0}) !=
                                faulty_at_.upper_bound({Fault::failed, INT32_MAX});
+  const bool is_unreadable =
+      finding.check == "damaged" ||
+      (finding.check == "offline" && finding.cause.find("reads fail ") != std::string::npos);
   // The last two are about the application. Its groups commit only now and then, and its workers
   // fail enough jobs to fill their small queue.
   return ((finding.check == "kept-copies" || finding.check == "journal-damaged") &&
           has_lost_data) ||
          (finding.check == "journal-damaged" && has_failed_sync) ||
-         (finding.check == "damaged" && has_lost_records(finding.scope.topic)) ||
+         (is_unreadable && has_lost_records(finding.scope.topic)) ||
          (finding.check == "upgrade-held" && world_.upgrade.may_be_held()) ||
          finding.check == "never-committed" ||
          (finding.check == "queue-full" && world_.features.queues && world_.clients_write);

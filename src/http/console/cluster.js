@@ -117,7 +117,7 @@ export function clusterPage(signal) {
         Moving: count(cluster.partitions_moving),
         'Protocol level': `${cluster.protocol_level}`,
       }),
-      card('Nodes', nodeTable(cluster)),
+      card('Nodes', h('div', { class: 'dense' }, nodeTable(cluster))),
       card('Under-replicated, unwritable, leaderless and moving partitions', unsettledTable(unsettled))));
   });
   return stack(heading('Cluster'), findingsPanel(signal), status, content);

@@ -14,7 +14,8 @@ void FindingHistory::update(Findings& all, Clock::time_point now) {
     Entry& entry =
         present.try_emplace(std::move(key), known != entries_.end() ? known->second : Entry{now})
             .first->second;
-    one.age = std::max(one.age, std::chrono::duration_cast<Millis>(now - entry.since));
+    one.age =
+        std::max(one.age, std::chrono::duration_cast<std::chrono::milliseconds>(now - entry.since));
     if (one.age < one.grace && !one.caused_by && !entry.was_error) {
       one.severity = Severity::warning;
       one.remedy = "wait; this is normal while partitions or nodes are added, or leaders change";

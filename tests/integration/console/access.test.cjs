@@ -140,7 +140,7 @@ async function sessions(node) {
     await logIn(page, 'nobody');
     await page.getByText('The state of the nodes is unknown').waitFor();
     await page.getByRole('link', { name: 'Security' }).click();
-    await page.getByText('needs an ACL that allows Describe on the cluster').waitFor();
+    await page.getByText('needs an ACL that allows Describe on the cluster').first().waitFor();
     await node.call('DELETE', 'v1/users/nobody');
     await loginForm(page);
   });

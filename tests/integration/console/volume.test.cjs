@@ -69,7 +69,7 @@ module.exports = async () => {
     await page.locator('.stats .card', { hasText: 'Offsets (compacted topic)5,000' }).waitFor();
     await shot(page, 'compacted');
     await page.goto('#/topics');
-    await page.getByRole('row', { name: 'stock compacted 1 5,000 offsets' }).waitFor();
+    await page.getByRole('row', { name: 'stock compacted 1 1 1 5,000 offsets' }).waitFor();
     await shot(page, 'topics-compacted');
     await page.close();
   });
