@@ -133,7 +133,8 @@ void low_budget(Scene& scene) {
 // Files can be neither created nor extended. The test of the disk needs neither, so it succeeds.
 void unforeseen_error(Scene& scene) {
   World& world = scene.world;
-  const int error = pick<int>(scene.random, {ENOMEM, EMFILE, ENFILE, EPROTO, ENOLCK, EPERM});
+  const int error =
+      pick<int>(scene.random, {ENOMEM, EMFILE, ENFILE, EPROTO, ESTALE, ENOLCK, EPERM});
   require_success(world, "creating a topic", [](stream::Broker& broker) {
     return broker.create_topic_if_missing("stuck", {.config = {{"segment.bytes", "65536"}}});
   });

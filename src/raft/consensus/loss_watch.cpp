@@ -251,7 +251,8 @@ void LossWatch::condemn(LossNotes::Verdict verdict, std::string reason) {
 Error LossWatch::verdict_error() const {
   if (notes_.verdict == LossNotes::Verdict::diverged) {
     return detail::advised(
-        {std::make_error_code(std::errc::protocol_error), notes_.reason},
+        detail::make_error(std::make_error_code(std::errc::protocol_error), notes_.reason,
+                           {.cause = detail::Cause::diverged}),
         "; this replica may have their only copy, so move its directory aside and join "
         "the group again with an empty one");
   }

@@ -125,9 +125,11 @@ Members Replica::latest_members() const {
 Result<void> Replica::check_voters() const {
   if (!settings_.has_other_voters) return {};
   if (!is_only_voter(latest_members(), id())) return {};
-  return Error(std::error_code(ESTALE, std::generic_category()),
-               "this replica is an old copy from a time when it was the only voter, and may have "
-               "accepted records by itself since");
+  return detail::make_error(
+      std::error_code(ESTALE, std::generic_category()),
+      "this replica is an old copy from a time when it was the only voter, and may have "
+      "accepted records by itself since",
+      {.cause = detail::Cause::old_copy});
 }
 
 // Members ignore a member that sends from another address than the one in their list.

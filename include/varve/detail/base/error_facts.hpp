@@ -28,6 +28,8 @@ enum class Cause : std::uint8_t {
   connection_refused,  // nothing listens at the address
   connection_closed,   // the peer accepted the connection and then closed it
   no_response,
+  diverged,  // a replica holds committed records that its leader lacks
+  old_copy,  // a replica is a copy from the time when it was its group's only voter
 };
 
 enum class Advice : std::uint8_t {

@@ -1,7 +1,5 @@
 #include "cluster/node/repair/damage_list.hpp"
 
-#include <cerrno>
-
 #include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::cluster {
@@ -17,9 +15,9 @@ void DamageList::observe(const GroupId& group, const Replication& state) {
 bool DamageList::note(const GroupId& group, const Error& error) {
   // Reopening cures a failed write, but not a sector that cannot be read.
   constexpr int io_errors_max = 5;
-  const bool diverged = error.code() == std::errc::protocol_error;
-  const bool must_be_kept =
-      diverged || error.code() == std::error_code(ESTALE, std::generic_category());
+  // A file system can return the codes of these verdicts too, so only the cause identifies them.
+  const bool diverged = detail::cause_of(error) == detail::Cause::diverged;
+  const bool must_be_kept = diverged || detail::cause_of(error) == detail::Cause::old_copy;
   if (!must_be_kept && error != varve::Errc::corrupt &&
       (error.code() != std::errc::io_error || ++io_errors_[group] < io_errors_max))
     return false;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "stream/base/unsupported.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -61,9 +62,12 @@ bool Rebuilds::consider(const std::string& from, const message::Discard& request
     if (begin < end) {
       damage_.note(
           request.group,
-          {std::make_error_code(std::errc::protocol_error),
-           fmt::format("{} may lack records that were committed here, within the offsets [{}, {})",
-                       from, begin, end)});
+          detail::make_error(
+              std::make_error_code(std::errc::protocol_error),
+              fmt::format(
+                  "{} may lack records that were committed here, within the offsets [{}, {})", from,
+                  begin, end),
+              {.cause = detail::Cause::diverged}));
     }
     discard_(request.group);
   };
