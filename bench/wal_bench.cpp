@@ -110,11 +110,11 @@ void run(Sample& sample, const std::string& name, Cell cell) {
 
 // A latency counts from when its record was due, so a stall counts for each record that it delays.
 template <class Append>
-void pace(Sample& sample, double per_second, Append&& append) {
+void pace(Sample& sample, double seconds, double per_second, Append&& append) {
   using Clock = std::chrono::steady_clock;
   constexpr std::chrono::microseconds oversleep{150};
   const std::chrono::duration<double, std::nano> interval(1e9 / per_second);
-  std::vector<double> latencies(static_cast<std::size_t>(steady_seconds() * per_second));
+  std::vector<double> latencies(static_cast<std::size_t>(seconds * per_second));
   auto due = Clock::now() + interval;
   for (double& latency : latencies) {
     std::this_thread::sleep_until(due - oversleep);
@@ -123,6 +123,7 @@ void pace(Sample& sample, double per_second, Append&& append) {
     latency = (Clock::now() - due).count();
     due += interval;
   }
+  set_timeline(sample, latencies);
   set_percentiles(sample, latencies);
 }
 
@@ -139,7 +140,7 @@ void measure_trimmed(Sample& sample, const Cell& cell, double per_second, Wal& w
   }
   for (std::future<void>& one : filling) one.get();
   if (per_second > 0)
-    pace(sample, per_second, append);
+    pace(sample, cell.seconds, per_second, append);
   else
     run_threads(sample, cell.threads, cell.seconds, append);
 }
@@ -164,9 +165,9 @@ void run_trimmed(Sample& sample, const std::string& name, const Cell& cell, doub
 
 const Registration trimmed_samples([] {
   const double seconds = steady_seconds();
-  for (const std::string name : {"varve", "raft_engine"}) {
+  for (const std::string name : {"varve", "raft_engine", "okaywal"}) {
     add("wal/" + name + "/paced", [=](Sample& sample) {
-      run_trimmed(sample, name, {1, 1, 16 << 10, seconds}, 2000);
+      run_trimmed(sample, name, {1, 1, 16 << 10, 3 * seconds}, 2000);
     });
   }
   for (const Cell& cell : {Cell{1, 1, 4 << 10, seconds}, Cell{1, 1, 64 << 10, seconds},

@@ -12,14 +12,13 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from benchlib import brokers, manual, page, report, targets
+from benchlib import brokers, manual, report, targets
 from benchlib.sampler import Sampler, measure
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "build/bench/bench"
 VARVE = ROOT / "build/bench/src/cli/varve"
 TARGETS = ROOT / "bench/targets.toml"
-PAGE = ROOT / "bench/aims.md"
 MANUAL_BLOCKS = ROOT / "bench/manual.toml"
 MANUAL_PAGE = ROOT / "docs/reference/benchmarks.md"
 
@@ -32,10 +31,10 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quick", action="store_true", help="three rounds of small samples")
     parser.add_argument("--json", metavar="FILE", help="write every figure, target and verdict")
-    parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
+    parser.add_argument("--write-docs", action="store_true",
+                        help=f"update the sections of {MANUAL_PAGE.name} that were measured")
     parser.add_argument("--manual", action="store_true",
-                        help="what the manual shows, unless --only or --rows selects; --write-docs "
-                             f"also updates the sections of {MANUAL_PAGE.name} that were measured")
+                        help="what the manual shows, unless --only or --rows selects")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rows", nargs="+", metavar="TEXT", help="only rows with one of the texts")
     parser.add_argument("--megabytes", type=int, metavar="N", help="the size of a load_* sample")
@@ -172,11 +171,9 @@ def main() -> int:
     if options.json:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:
-        page.update(PAGE, everything.targets, lines)
-        if options.manual:
-            sections = manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about,
-                                     partial=not is_whole_manual(options))
-            print(f"updated in {MANUAL_PAGE.name}: {'; '.join(sections)}")
+        sections = manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about,
+                                 partial=not is_whole_manual(options))
+        print(f"updated in {MANUAL_PAGE.name}: {'; '.join(sections)}")
     return 1 if failures else 0
 
 

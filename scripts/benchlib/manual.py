@@ -7,6 +7,7 @@ import tomllib
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from . import timeline
 from .figures import Figures
 from .report import About
 from .targets import FIGURE, Suite, evaluate
@@ -14,6 +15,7 @@ from .targets import FIGURE, Suite, evaluate
 BLOCK = re.compile(r"(<!-- ([\w-]+): generated -->\n).*?(<!-- end -->\n)", re.DOTALL)
 HEADING = re.compile(r"^#+ (.+)$", re.MULTILINE)
 RUN = re.compile(r"^\| (.+?) \| (`.+) \|$", re.MULTILINE)  # a row of the block `method`
+UNSTABLE_SPREAD = 0.5  # the page states this limit
 
 
 class Incomplete(Exception):
@@ -22,12 +24,14 @@ class Incomplete(Exception):
 
 @dataclass(frozen=True)
 class Block:
-    """A table or a chart. bench/manual.toml explains the fields."""
+    """A table, a chart or a picture. bench/manual.toml explains the fields."""
 
     rows: list[list[str]]
     head: list[str] | None = None
     title: str = ""
     axis: str = ""
+    picture: str = ""
+    interval_s: int = 0
 
 
 def load(path: Path) -> dict[str, Block]:
@@ -35,6 +39,9 @@ def load(path: Path) -> dict[str, Block]:
     for name, entry in tomllib.loads(path.read_text(encoding="utf-8")).items():
         rows = [[cell.format(**names) for cell in row]
                 for names in entry.pop("each", [{}]) for row in entry["rows"]]
+        if intervals := entry.pop("intervals", 0):
+            rows = [[label, *(f"{figure}_{at}_ns" for at in range(intervals))]
+                    for label, figure in rows]
         blocks[name] = Block(**entry | {"rows": rows})
     return blocks
 
@@ -71,8 +78,14 @@ def value_of(formula: str, figures: Figures) -> float:
     return value
 
 
+def cell_of(formula: str, figures: Figures) -> str:
+    value = rounded(value_of(formula, figures))
+    is_unstable = any(figures[name].spread > UNSTABLE_SPREAD for name in FIGURE.findall(formula))
+    return f"~{value}" if is_unstable else value
+
+
 def table(head: list[str], rows: list[list[str]], figures: Figures) -> list[str]:
-    cells = [[rounded(value_of(cell, figures)) if FIGURE.search(cell) else cell for cell in row]
+    cells = [[cell_of(cell, figures) if FIGURE.search(cell) else cell for cell in row]
              for row in rows]
     alignment = ["--:" if any(map(FIGURE.search, column)) else "---" for column in zip(*rows)]
     return [f"| {' | '.join(row)} |" for row in [head, alignment, *cells]]
@@ -85,6 +98,22 @@ def chart(block: Block, figures: Figures) -> list[str]:
     return ["```mermaid", "xychart-beta horizontal", f'  title "{block.title}"',
             f"  x-axis [{labels}]", f'  y-axis "{block.axis}" 0 --> {math.ceil(max(values) * 1.1)}',
             f"  bar [{bars}]", "```"]
+
+
+def picture(block: Block, figures: Figures) -> str:
+    """Returns the SVG of a block whose figures are in ns."""
+    series = {label: [[ns / 1e6 for ns in sample]
+                      for sample in zip(*(figures[name].values for name in names))]
+              for label, *names in block.rows}
+    return timeline.draw(block.title, block.axis, block.interval_s, series)
+
+
+def lines_of(block: Block, figures: Figures) -> list[str]:
+    if missing := figure_names({"": block}) - figures.keys():
+        raise Incomplete(f"the run did not measure {min(missing)}")
+    if block.picture:
+        return [f"![{block.title}]({block.picture})"]
+    return table(block.head, block.rows, figures) if block.head else chart(block, figures)
 
 
 def blocks_by_section(text: str) -> dict[str, list[str]]:
@@ -137,9 +166,9 @@ def update(
     if not sections:
         raise Incomplete("the run did not measure all figures of any section")
     chosen = {name: blocks[name] for names in sections.values() for name in names}
-    lines = {name: table(block.head, block.rows, figures) if block.head else chart(block, figures)
-             for name, block in chosen.items()}
-    run = describe_run(about, figure_names(chosen), figures)
+    lines = {name: lines_of(block, figures) for name, block in chosen.items()}
+    summaries = {name: block for name, block in chosen.items() if not block.picture}
+    run = describe_run(about, figure_names(summaries), figures)
     lines["method"] = method(text, list(sections), run)
 
     def filled(match: re.Match[str]) -> str:
@@ -147,4 +176,7 @@ def update(
         return "\n".join([match[1], *lines[name], "", match[3]]) if name in lines else match[0]
 
     page.write_text(BLOCK.sub(filled, text), encoding="utf-8")
+    for block in chosen.values():
+        if block.picture:
+            page.with_name(block.picture).write_text(picture(block, figures), encoding="utf-8")
     return list(sections)

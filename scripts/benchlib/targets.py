@@ -32,8 +32,6 @@ class Target:
     comparison: str  # "<=", ">=", or empty if there is no limit
     limit: float | None
     unit: str
-    page: bool = False
-    cause: str = ""
 
     @property
     def contenders(self) -> set[str]:
@@ -91,8 +89,6 @@ def target_of(
         comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
         limit=entry.get("at_most", entry.get("at_least")),
         unit=entry.get("unit", "x"),
-        page=entry.get("page", False),
-        cause=entry.get("cause", ""),
     )
 
 

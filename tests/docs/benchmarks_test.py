@@ -6,6 +6,7 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from xml.etree import ElementTree
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "scripts"))
@@ -23,7 +24,8 @@ class BenchmarkPage(unittest.TestCase):
         self.page = Path(shutil.copy(ROOT / "docs/reference/benchmarks.md", folder))
         self.before = self.page.read_text()
         self.blocks = manual.load(ROOT / "bench/manual.toml")
-        self.figures = {name: Figure([1e6, 2e6, 3e6]) for name in manual.figure_names(self.blocks)}
+        self.figures = {name: Figure([1.8e6, 2e6, 2.2e6])
+                        for name in manual.figure_names(self.blocks)}
 
     def test_the_run_measures_each_contender_of_the_page_once(self):
         suite = manual.select(targets.load(ROOT / "bench/targets.toml"), self.blocks)
@@ -38,6 +40,22 @@ class BenchmarkPage(unittest.TestCase):
         self.assertIn("test CPU", after)
         self.assertEqual(manual.BLOCK.sub("", after), manual.BLOCK.sub("", self.before))
 
+    def test_a_figure_whose_samples_differ_widely_is_marked(self):
+        self.figures["scan/rocksdb/100:records_per_s"] = Figure([1e6, 2e6, 2.1e6])
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        after = self.page.read_text()
+        self.assertIn("| Sequential reads, records/s | 2,000,000 | ~2,000,000 | 2,000,000 |", after)
+
+    def test_the_picture_shows_a_stall_in_one_sample(self):
+        self.figures["wal/varve/paced:p99_7_ns"] = Figure([1.8e6, 90e6, 2.2e6])
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        picture = ElementTree.parse(self.page.with_name("latency.svg"))
+        lines = [[int(point.split(",")[1]) for point in one.get("points").split()]
+                 for one in picture.findall("{*}polyline")]
+        samples = [heights for heights in lines if len(heights) == 30]
+        self.assertEqual(len(samples), 9)
+        self.assertEqual([heights.index(min(heights)) for heights in samples], [0, 7] + [0] * 7)
+
     def test_a_run_that_lacks_a_figure_changes_nothing(self):
         del self.figures["cluster/lag:p99_ms"]
         with self.assertRaisesRegex(manual.Incomplete, "cluster/lag:p99_ms"):
@@ -46,7 +64,8 @@ class BenchmarkPage(unittest.TestCase):
 
     def test_a_partial_run_replaces_the_sections_that_it_measured_in_full(self):
         manual.update(self.page, self.blocks, self.figures, ABOUT)
-        some = {name: Figure([7e6]) for name in self.figures if name.startswith(("wal/", "scan/"))}
+        some = {name: Figure([7e6]) for name in self.figures
+                if name.startswith(("wal/", "scan/")) and "/paced" not in name}
         about = ABOUT | {"command": "./dev bench --only wal scan --varve /home/me/varve"}
         sections = manual.update(self.page, self.blocks, some, about, partial=True)
         self.assertEqual(sections, ["The log beside other write-ahead logs"])
@@ -54,7 +73,7 @@ class BenchmarkPage(unittest.TestCase):
         self.assertIn("| 1 thread, 128 B | varve | 7,000,000 |", after)
         self.assertIn("| Sequential reads, records/s | 2,000,000 |", after)
         self.assertIn(f"| {sections[0]} | `./dev bench --only wal scan --varve FILE` |", after)
-        self.assertRegex(after, r"\| The log; Sustained writes; [^|]+ \| `./dev bench --manual` ")
+        self.assertRegex(after, r"; The log; Sustained writes; [^|]+ \| `./dev bench --manual` ")
 
     def test_a_partial_run_without_a_whole_section_is_refused(self):
         with self.assertRaisesRegex(manual.Incomplete, "any section"):
