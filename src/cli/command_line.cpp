@@ -225,6 +225,7 @@ CommandInfo Command::describe() const {
   }
   for (const auto& command : commands_) info.commands.push_back(command->describe());
   info.usage += commands_.empty() ? " [OPTIONS]" : " COMMAND [OPTIONS]";
+  if (!synopsis_.empty()) info.usage = path_ + " " + synopsis_;
   return info;
 }
 

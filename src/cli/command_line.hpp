@@ -132,6 +132,9 @@ class Command {
   // Text after the flags in the help. Each line is wrapped by itself and keeps its indentation.
   void footer(const std::string& text);
 
+  // Replaces what the usage line shows after the command's name.
+  void synopsis(std::string text) { synopsis_ = std::move(text); }
+
   // What the command does after all its flags were parsed.
   void on_run(std::function<Exit()> run);
 
@@ -157,6 +160,7 @@ class Command {
   std::unique_ptr<CLI::App> root_;  // null in subcommands
   CLI::App* app_;
   std::string path_;  // "varve topic create"
+  std::string synopsis_;
   std::vector<std::unique_ptr<Command>> commands_;
   std::vector<std::shared_ptr<void>> states_;
   std::vector<std::function<Result<void>()>> before_run_;

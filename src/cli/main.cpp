@@ -27,7 +27,8 @@ Exit codes:
   2  invalid command line
   3  I/O error, or any error not listed here
   4  stored records are damaged or missing (read prints all others; append changes nothing)
-  5  another process has the log open for writing
+  5  the log, broker, named reader or object store is in use by another process
+  6  with --detailed-exit-code: the check has found a fault
 
 Examples:
   journalctl -f | varve append logs

@@ -92,6 +92,13 @@ TEST_CASE("cli: all help is wrapped at 100 columns", "[cli][help]") {
   }
 }
 
+#ifdef VARVE_CLI_CLIENT
+TEST_CASE("cli: the usage of queue work has the options before the command", "[cli][help]") {
+  CHECK_THAT(run_varve({"queue", "work", "--help"}).out,
+             Catch::Contains("Usage: varve queue work QUEUE [OPTIONS] -- COMMAND...\n"));
+}
+#endif
+
 TEST_CASE("cli: every command whose help speaks of deleting has --dry-run", "[cli][help]") {
   std::map<std::string, std::string> helps;
   collect_help({}, helps);

@@ -225,6 +225,7 @@ class QueueWorker {
 void add_queue_work_command(Command& queue) {
   Command& work = queue.add_command("work", "Run a command for each job, until no job is left");
   auto& request = work.state<WorkRequest>();
+  work.synopsis("QUEUE [OPTIONS] -- COMMAND...");
   work.argument("QUEUE", request.name, "Name of the queue");
   const Flag command = work.argument("COMMAND", append_to(request.command),
                                      "The command and its arguments, after --")
