@@ -14,6 +14,7 @@ import traceback
 import unittest
 from pathlib import Path
 
+from java_guide import JavaGuide
 from jvm import Jvm
 from lag_monitors import LagMonitors
 from migration import Migration
@@ -33,6 +34,7 @@ PARTS = {
     "lag": (LagMonitors, EVERYWHERE),
     "streams": ("StreamsChecks", EVERYWHERE),
     "connect": ("ConnectChecks", EVERYWHERE),
+    "guide": (JavaGuide, list(VARVE)),
     "migration": (Migration, list(VARVE)),
 }
 

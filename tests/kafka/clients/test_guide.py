@@ -1,0 +1,42 @@
+"""The parts of docs/broker/clients.md that need only Debian's packages.
+
+The suites kafka-pypi and kafka-java run the others.
+"""
+
+import unittest
+
+import clients_guide
+from clients_guide import EXAMPLES, PROGRAMS
+from varve_server import Server
+
+
+class Listings(unittest.TestCase):
+    def test_the_page_shows_the_examples(self):
+        files = [file for file in EXAMPLES.iterdir() if file.suffix in (".py", ".java", ".sh")]
+        self.assertCountEqual(PROGRAMS, [file.name for file in files])
+        for file in files:
+            self.assertEqual(PROGRAMS[file.name], file.read_text())
+
+
+class Debian(clients_guide.Guide):
+    def setUp(self):
+        self.set_up(self.enterContext(Server()).address)
+
+    def test_python_produces_and_consumes(self):
+        self.check_producer("Python")
+        self.check_consumer("Python")
+
+    def test_the_shell_worker(self):
+        self.check_worker("A shell worker")
+
+    def test_a_job_has_no_line_end_and_no_headers(self):
+        self.enter("varve queue create notes >/dev/null; "
+                   "echo text | varve produce notes -k 7 --header trace=header-value", "0\t0\n")
+        self.enter("varve queue work notes -- "
+                   "sh -c 'cat; env | grep -e ^VARVE_JOB -e header-value | sort'",
+                   "textVARVE_JOB_DELIVERY=1\nVARVE_JOB_KEY=7\nVARVE_JOB_OFFSET=0\n"
+                   "VARVE_JOB_PARTITION=0\nVARVE_JOB_TOPIC=notes\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
