@@ -74,4 +74,9 @@ std::int64_t PartitionSpace::available() noexcept {
   return std::min(space_share(*budget_, log_bytes_), 4 * segment_bytes_max_);
 }
 
+// With the smallest segments, files that are kept for reuse would take more than retention.bytes.
+std::int64_t PartitionSpace::unused() noexcept {
+  return segment_bytes_max_ > fitted_bytes_min ? budget_->available() : 0;
+}
+
 }  // namespace varve::inline v0::stream

@@ -34,7 +34,7 @@ class PartitionSpace final : public SpaceMeter {
 
   Result<void> grow(std::int64_t growth, std::int64_t size) override;
   std::int64_t available() noexcept override;
-  std::int64_t unused() noexcept override { return budget_->available(); }
+  std::int64_t unused() noexcept override;
 
  private:
   const std::shared_ptr<DiskBudget> budget_;
