@@ -76,7 +76,8 @@ static void a_shared_reader_stores_the_first_unfinished_job(void) {
   const varve_record_view *first, *second;
   REFUSED(varve_shared_reader_open(log, "pool", 0, 2, 0, &jobs), "flags");
   OK(varve_shared_reader_open(log, "pool", 1, 0, 0, &jobs));
-  CHECK(varve_pin_remove(log, "pool") == VARVE_ERROR_LOCKED);
+  varve_shared_reader* second_user;
+  CHECK(varve_shared_reader_open(log, "pool", 1, 0, 0, &second_user) == VARVE_ERROR_LOCKED);
   OK(varve_shared_reader_take(jobs, 0, &first));
   OK(varve_shared_reader_take(jobs, -1, &second));
   CHECK(equals(first->value, "b") && !first->key.data && equals(second->value, "c"));

@@ -108,6 +108,7 @@ TEST_CASE("named reader: a commit restores a position that unpin has removed",
   Reader reader = log.open_reader("a").value();
   REQUIRE(log.unpin("a"));
   REQUIRE(log.pins().value().empty());
+  REQUIRE(reader.advance());
   REQUIRE(reader.commit({1}));
   CHECK(log.pins().value().at(0).offset == Offset{1});
 }

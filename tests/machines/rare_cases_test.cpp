@@ -76,7 +76,11 @@ TEST_CASE("machines: a failed commit of offsets cannot outlast its transaction",
                             [](const stream::ItemErrors&) {});
   group.end_writes(Outcome::unknown);
   SECTION("the group is still known") {}
-  SECTION("the group was evicted") { REQUIRE(group.coordinator->evict() == 1); }
+  SECTION("the group was evicted") {
+    REQUIRE(group.coordinator->evict() == 0);  // it first undoes the failed commit
+    group.end_writes(Outcome::stored);
+    REQUIRE(group.coordinator->evict() == 1);
+  }
   bool is_aborted = false;
   group.coordinator->complete_transaction(
       "g", 1, false, [&](const stream::Status& status) { is_aborted = status.ok(); });
