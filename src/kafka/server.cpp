@@ -106,6 +106,7 @@ class Server::Impl {
       io_.stop();
     }
     thread_ = nullptr;
+    (void)detail::guarded([this] { context_.share_sessions->interrupt_all(drain_timeout); });
     address_finding_.reset();
     context_.mailbox->close();
     if (context_.worker) context_.worker->stop();
@@ -171,6 +172,7 @@ class Server::Impl {
   }
 
   void drain() {
+    context_.share_sessions->begin_stop();
     drain_timer_.expires_after(drain_timeout);
     drain_timer_.async_wait([this](const asio::error_code&) { io_.stop(); });
     connections_.drain([this] { io_.stop(); });

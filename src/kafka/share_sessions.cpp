@@ -1,5 +1,6 @@
 #include "kafka/share_sessions.hpp"
 
+#include <future>
 #include <limits>
 
 #include "stream/base/outcomes.hpp"
@@ -56,11 +57,22 @@ ShareSessions::Current ShareSessions::advance(const Step& step, const Session& c
 
 void ShareSessions::disconnected(const Session& connection) {
   const auto owned = by_owner_.find(&connection);
-  if (owned == by_owner_.end()) return;
+  if (owned == by_owner_.end() || is_stopping_) return;
   for (const Key& key : std::exchange(owned->second, {}))
     if (const auto entry = entries_.find(key); entry != entries_.end())
       erase(entry)->close({}, [](const auto&) {});
   by_owner_.erase(owned);
+}
+
+void ShareSessions::interrupt_all(std::chrono::milliseconds timeout) {
+  std::vector<std::future<void>> replies;
+  while (!entries_.empty()) {
+    const auto reply = std::make_shared<std::promise<void>>();
+    replies.push_back(reply->get_future());
+    erase(entries_.begin())->interrupt([reply](const auto&) { reply->set_value(); });
+  }
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  for (const std::future<void>& reply : replies) reply.wait_until(deadline);
 }
 
 }  // namespace varve::inline v0::kafka

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -45,6 +46,11 @@ class ShareSessions {
 
   Current advance(const Step& step, const Session& connection, std::size_t sessions_max);
   void disconnected(const Session& connection);
+  // From now on, sessions outlast their connections until interrupt_all().
+  void begin_stop() noexcept { is_stopping_ = true; }
+  // Returns the records of all sessions to their groups, and blocks until that is stored, or for
+  // `timeout`. Call it after the socket thread has ended.
+  void interrupt_all(std::chrono::milliseconds timeout);
   std::uint64_t size() const noexcept { return size_; }
 
  private:
@@ -63,6 +69,7 @@ class ShareSessions {
   Entries entries_;
   std::map<const Session*, std::set<Key>> by_owner_;
   std::size_t partition_count_ = 0;
+  bool is_stopping_ = false;
   std::atomic<std::uint64_t> size_{0};
 };
 

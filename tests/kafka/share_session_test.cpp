@@ -78,6 +78,17 @@ TEST_CASE("kafka share sessions: a closed connection frees its session and its r
   CHECK(rig.server.statistics().share_sessions == 1);
 }
 
+TEST_CASE("kafka share sessions: stopping the server uses up no delivery") {
+  KafkaShareRig rig;
+  for (int restart = 0; restart < 3; ++restart) {
+    auto server = kafka::Server::start(rig.broker, {.listen = "127.0.0.1:0"}).value();
+    KafkaClient client(server);
+    const auto response = client.call(rig.fetch("a", 0));
+    CHECK(response.topics.at(0).partitions.at(0).acquired.at(0).deliveries == 1);
+    server.stop();
+  }
+}
+
 TEST_CASE("kafka share sessions: only the mode record_limit splits a batch") {
   using Offsets = std::vector<std::int64_t>;
   constexpr std::int8_t batch_optimized = 0;

@@ -249,8 +249,12 @@ struct AcknowledgeShares {
   static constexpr RequestTraits traits{.kind = 39, .patience = Patience::report};
   ShareSessionRef session{};
   std::vector<ShareVerdicts> items{};
-  Millis lock_duration{0};    // of renewed locks; zero refuses them
+  Millis lock_duration{0};    // of renewed locks; zero or less refuses them
   bool ends_session = false;  // then releases its other records
+
+  // As the lock_duration of a request that ends the session: its node is stopping, so those records
+  // use up no delivery. A coordinator of release 0.4 counts one.
+  static constexpr Millis node_stops{-1};
 
   Reply failed(const Status& why) const { return Reply::all(why.code, items.size()); }
   std::optional<Subject> subject() const { return session.subject(); }

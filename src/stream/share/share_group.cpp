@@ -174,7 +174,9 @@ ItemErrors ShareGroup::acknowledge(const AcknowledgeShares& request, Deferred& a
           partition->acknowledge(request.session.member, item, until, retry_in(item.id)));
   }
   if (request.ends_session) {
-    release_if([&](const ShareLock& lock) { return lock.session == request.session.id; });
+    const bool is_interrupted = request.lock_duration == AcknowledgeShares::node_stops;
+    release_if([&](const ShareLock& lock) { return lock.session == request.session.id; },
+               is_interrupted ? ShareVerdict::undo : ShareVerdict::release);
     wake_session(request.session.id, after);
   }
   return result;
@@ -219,10 +221,11 @@ DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& aft
   return {};
 }
 
-std::uint64_t ShareGroup::release_if(const std::function<bool(const ShareLock&)>& has_ended) {
+std::uint64_t ShareGroup::release_if(const std::function<bool(const ShareLock&)>& has_ended,
+                                     ShareVerdict verdict) {
   std::uint64_t total = 0;
   for (auto& [id, partition] : partitions_) {
-    const std::uint64_t count = partition.release_if(has_ended, retry_in(id));
+    const std::uint64_t count = partition.release_if(has_ended, retry_in(id), verdict);
     if (count != 0) touched_.try_emplace(id, false);
     total += count;
   }

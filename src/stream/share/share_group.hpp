@@ -73,7 +73,8 @@ class ShareGroup {
   LocateShares::Reply positions(const LocateShares& request) const;
   Waiters::iterator wake(Waiters::iterator waiter, Deferred& after);
   void wake_session(std::uint64_t session, Deferred& after);
-  std::uint64_t release_if(const std::function<bool(const ShareLock&)>& has_ended);
+  std::uint64_t release_if(const std::function<bool(const ShareLock&)>& has_ended,
+                           ShareVerdict verdict = ShareVerdict::release);
 
   Context& context_;
   ShareMembers members_;

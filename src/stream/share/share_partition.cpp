@@ -237,13 +237,13 @@ Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts&
 }
 
 std::uint64_t SharePartition::release_if(const std::function<bool(const ShareLock&)>& has_ended,
-                                         const ShareRetry& retry) {
+                                         const ShareRetry& retry, ShareVerdict verdict) {
   std::uint64_t count = 0;
   for (auto run = runs_.first(ShareState::running); run;
        run = runs_.first(ShareState::running, run->end)) {
     if (!has_ended(*run->lock)) continue;
     count += static_cast<std::uint64_t>(run->size());
-    release(*run, retry);
+    judge(*run, verdict, {}, retry, std::nullopt);
   }
   return count;
 }

@@ -59,7 +59,8 @@ class VARVE_EXPORT SharePartition {
                    Clock::time_point renewed_until, const ShareRetry& retry = {});
   // Returns the number of records that were locked.
   std::uint64_t release_if(const std::function<bool(const ShareLock&)>& has_ended,
-                           const ShareRetry& retry = {});
+                           const ShareRetry& retry = {},
+                           ShareVerdict verdict = ShareVerdict::release);
   // Returns whether a record has become available.
   bool end_delays(Clock::time_point now);
 

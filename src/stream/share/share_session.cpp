@@ -365,4 +365,10 @@ void ShareSession::close(std::vector<ShareVerdicts> items, Done<ItemErrors> done
   acknowledge(std::move(items), std::move(done));
 }
 
+void ShareSession::interrupt(Done<ItemErrors> done) {
+  closed_ = true;
+  if (cancel_) cancel_();
+  service_.send(AcknowledgeShares{ref_, {}, AcknowledgeShares::node_stops, true}, std::move(done));
+}
+
 }  // namespace varve::inline v0::stream

@@ -58,6 +58,8 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
   void acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors> done);
   // Also releases the session's other records. A fetch returns none from now on.
   void close(std::vector<ShareVerdicts> items, Done<ItemErrors> done);
+  // Closes it because this node is stopping. Its records use up no delivery.
+  void interrupt(Done<ItemErrors> done);
 
   // Fetches and acknowledgements also copy the dead letters of their partitions, in the background.
   // After this call, only to `topic`; if that is empty, to none.
