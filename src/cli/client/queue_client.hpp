@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "kafka/wire/queues.hpp"
 #include "wire_client.hpp"
@@ -47,6 +48,8 @@ class QueueClient {
   }
 
   Result<Queue> describe(const std::string& name);
+  // Asks for the cluster's nodes, which serve the requests while no given broker can be reached.
+  void learn_nodes();
   const Connection& connection() const { return connection_; }
 
  private:
@@ -55,6 +58,7 @@ class QueueClient {
   Error lost(const Error& error);
 
   Connection connection_;
+  std::vector<BrokerAddress> nodes_;
   std::unique_ptr<WireClient> client_;
   bool has_answered_ = false;
 };

@@ -72,6 +72,7 @@ class QueueWorker {
     if (member_.topics.empty())
       return fail_request(broker_error(
           what() + ": it has no topic that you may see; see 'varve queue create --help'"));
+    client_.learn_nodes();
     const StopSignals stop;
     const Result<void> worked = work(stop);
     static_cast<void>(client_.ask_once(step(Step::leave)));  // otherwise the member expires

@@ -1,11 +1,13 @@
 """Changes of topics, groups and queues, at a node that is neither controller nor coordinator."""
 
+import os
+import signal
 import unittest
 
 import test_changes
 import test_queues
 from varve_cluster import Cluster
-from varve_server import wait_until
+from varve_server import TIMEOUT, wait_until
 
 
 class AtAnotherNode:
@@ -25,6 +27,20 @@ class AtAnotherNode:
 
 class ClusterQueues(AtAnotherNode, test_queues.Queues):
     pass
+
+
+class ClusterWorker(AtAnotherNode, test_queues.QueueTest):
+    def test_a_job_is_finished_while_the_only_given_node_is_down(self):
+        self.varve("queue create NAME --lock 1h")
+        self.produce(self.name, ["a"])
+        worker = self.start("queue work NAME", "sh", "-c",
+                            'trap "exit 0" USR1; echo $$; for _ in $(seq 6000); do sleep .1; done')
+        job = int(worker.stdout.readline())
+        self.server.stop()
+        os.kill(job, signal.SIGUSR1)
+        self.assertEqual((worker.wait(TIMEOUT), worker.stdout.read()), (0, ""))
+        self.server = next(one for one in self.nodes if one is not self.server)
+        self.assertEqual(self.jobs(), [0, 0, 0, 0])
 
 
 class ClusterChanges(AtAnotherNode, test_changes.Changes):
