@@ -105,6 +105,18 @@ TEST_CASE("deletion settings: all nodes keep the same, and no less than any of t
   }
 }
 
+TEST_CASE("deletion settings: suspending compaction does not turn tiering on",
+          "[cluster][settings]") {
+  const stream::BrokerOptions options{
+      .topic_defaults = {{"cleanup.policy", "compact"}, {"remote.storage.enable", "true"}}};
+  stream::DeletionRules rules(options);
+  rules.set_overrides(to_overrides(find_overridden(
+      deletion_settings(options), {{2, deletion_settings(stream::BrokerOptions())}})));
+  const auto settings = stream::resolve_settings({}, options, 1, rules.topic_overrides()).value();
+  CHECK_FALSE(settings.compaction);
+  CHECK_FALSE(settings.tiered);
+}
+
 TEST_CASE("deletion settings: the stored values keep their encoding", "[cluster][settings]") {
   stream::BrokerOptions options{
       .topic_defaults = {{"retention.ms", " 5000"}, {"cleanup.policy", "delete,compact"}}};

@@ -204,7 +204,9 @@ class EffectiveConfig {
       if (const auto imposed = overrides_->find(name); imposed != overrides_->end())
         return imposed->second;
     const auto found = defaults_.find(name);
-    if (name == "remote.storage.enable" && list_has(string("cleanup.policy"), "compact"))
+    // Tiering cannot be undone, so a policy that is imposed for a while must not turn it on.
+    if (name == "remote.storage.enable" &&
+        (list_has(string("cleanup.policy"), "compact") || is_compaction_suspended()))
       return "false";
     // A cold read waits for a whole segment.
     if (name == "segment.bytes" && found == defaults_.end() && flag("remote.storage.enable"))
@@ -215,6 +217,10 @@ class EffectiveConfig {
   std::string_view string(std::string_view name) const {
     const auto found = own_.find(name);
     return trim_spaces(found != own_.end() ? found->second : fallback(name));
+  }
+  bool is_compaction_suspended() const {
+    return overrides_ != nullptr && overrides_->contains("cleanup.policy") &&
+           !is_own("cleanup.policy");
   }
   bool is_own(std::string_view name) const { return own_.contains(name); }
   bool flag(std::string_view name) const { return list_has("true,True,TRUE", string(name)); }
