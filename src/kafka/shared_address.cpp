@@ -17,15 +17,19 @@ void add_shared_address_finding(const stream::ClusterView& view, const OwnAddres
   const std::string host = own.host.empty() ? cluster_host : own.host;
   std::vector<std::int32_t> sharers;
   bool has_other_node = false;
+  bool is_sharers_host = false;
   for (const stream::NodeInfo& node : view.nodes) {
     const auto endpoint = node.endpoints.find(own.listener);
     if (node.id == view.self || !node.alive || endpoint == node.endpoints.end()) continue;
     net::HostPort other = net::split_address(endpoint->second);
-    if (other.host.empty()) other.host = net::split_address(node.address).host;
-    if (other.host == host && other.port == std::to_string(own.port))
+    const std::string its_host = net::split_address(node.address).host;
+    if (other.host.empty()) other.host = its_host;
+    if (other.host == host && other.port == std::to_string(own.port)) {
       sharers.push_back(node.id);
-    else
+      is_sharers_host = is_sharers_host || its_host == host;
+    } else {
       has_other_node = true;
+    }
   }
   if (sharers.empty()) return;
   static constexpr stream::Check unreachable{"unreachable", stream::Severity::error};
@@ -37,7 +41,8 @@ void add_shared_address_finding(const stream::ClusterView& view, const OwnAddres
       "give each node an --advertise address that leads to that node, and restart it");
   const bool listens_there =
       own.port == own.bound_port && (host == own.bound_host || host == cluster_host);
-  finding.stops_serving = has_other_node && !listens_there;
+  // A name that belongs to neither node may well lead to this one.
+  finding.stops_serving = has_other_node && is_sharers_host && !listens_there;
 }
 
 }  // namespace varve::inline v0::kafka

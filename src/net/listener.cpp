@@ -65,6 +65,11 @@ void Listener::close() {
   waiting_.clear();
 }
 
+// The other errors of accept(2) are those of one connection.
+static bool is_shortage(int error) {
+  return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
+}
+
 void Listener::accept() {
   const auto accepting = std::make_shared<int>();
   accepting_ = accepting;
@@ -72,7 +77,8 @@ void Listener::accept() {
       [this, accepting](const asio::error_code& error, asio::ip::tcp::socket socket) {
         if (closed_) return;
         if (error) {  // usually out of descriptors
-          if (const auto& note = options_.descriptors.note_refusal) note(error.message(), false);
+          const auto& note = options_.descriptors.note_refusal;
+          if (note && is_shortage(error.value())) note(error.message(), false);
           return accept_later(accepting);
         }
         StreamOptions own = options_.stream;

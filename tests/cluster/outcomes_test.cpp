@@ -7,6 +7,7 @@
 #include "cluster/test_cluster.hpp"
 #include "stream/base/context.hpp"
 #include "stream/base/finding_history.hpp"
+#include "stream/base/watched_request.hpp"
 #include "stream/health/diagnosis.hpp"
 
 namespace varve::cluster {
@@ -90,6 +91,35 @@ TEST_CASE("outcomes: the successes of one client do not hide the failures of ano
   }
   CHECK_THAT(reported_by(outcomes).at(0).cause, Catch::StartsWith("some appends fail"));
   CHECK(comes_true([&] { return reported_by(outcomes).empty(); }));
+}
+
+TEST_CASE("outcomes: other requests to the coordinator do not hide a stuck transaction",
+          "[health]") {
+  Outcomes outcomes;
+  const auto answer = [&]<class R>(const R& request, stream::Errc code) {
+    stream::Sent<R> sent{request, [](const auto&) {}};
+    stream::watch_request(outcomes, Outcomes::Role::owner, sent);
+    sent.done(request.failed({code}));
+  };
+  for (int second = 0; second < 17; ++second) {
+    answer(stream::EndTransaction{{"stuck"}}, stream::Errc::concurrent_transactions);
+    answer(stream::EndTransaction{{"other"}}, stream::Errc::none);
+    answer(stream::ListGroups{}, stream::Errc::none);
+    std::this_thread::sleep_for(1s);
+  }
+  CHECK(reported_by(outcomes).size() == 1);
+  answer(stream::EndTransaction{{"stuck"}}, stream::Errc::none);
+  CHECK(reported_by(outcomes).empty());
+}
+
+TEST_CASE("findings: one group's failure is not the cause of another's", "[health]") {
+  Findings all{{stream::checks::offline, "cause", "remedy", {.group = "a"}},
+               {stream::checks::offline, "cause", "remedy", {.group = "b"}}};
+  stream::group_by_cause(all);
+  CHECK_FALSE(all[1].caused_by);
+  all.emplace_back(stream::checks::offline, "the table cannot be written", "remedy");
+  stream::group_by_cause(all);
+  CHECK(all[2].caused_by == all[0].key());
 }
 
 TEST_CASE("outcomes: a request is late only after the wait that it asks for", "[health]") {

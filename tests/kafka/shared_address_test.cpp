@@ -24,6 +24,10 @@ TEST_CASE("kafka: an address that another node advertises too is a finding", "[k
     view.nodes[1].endpoints["kafka"] = "host3:9092";
     CHECK(verdict("") == "unreachable");
   }
+  SECTION("it is unknown to which of the two it leads") {
+    view.nodes[1].endpoints["kafka"] = "public:9092";
+    CHECK(verdict("public") == "unreachable");
+  }
   SECTION("all nodes share it") {
     view.nodes[0].endpoints["kafka"] = "host2:9092";
     CHECK(verdict("host2") == "unreachable");

@@ -80,8 +80,8 @@ Outcomes::Verdict Outcomes::verdict_of(Errc code, Role role) {
 }
 
 std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScope scope,
-                                                   Millis extra) {
-  auto attempt = std::make_shared<Attempt>(kind, std::move(scope), extra);
+                                                   Millis extra, std::size_t source) {
+  auto attempt = std::make_shared<Attempt>(kind, std::move(scope), extra, source);
   const std::lock_guard lock(attempts_mutex_);
   if (attempts_.size() >= prune_at_) {
     std::erase_if(attempts_, [](const auto& one) { return one.expired(); });
@@ -94,26 +94,28 @@ std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScop
 void Outcomes::end(Attempt& attempt, Errc code, std::string_view message, Role role) noexcept {
   attempt.stop_waiting();
   if (code == Errc::none && !has_failures_) return;
-  (void)detail::guarded(
-      [&] { record(attempt.work_, attempt.scope_, code, message, role, attempt.began_); });
+  (void)detail::guarded([&] {
+    record(attempt.work_, {attempt.scope_, attempt.source_}, code, message, role, attempt.began_);
+  });
 }
 
 void Outcomes::note(const Work& kind, const FindingScope& scope, const Status& status) noexcept {
   if (status.ok() && !has_failures_) return;
-  (void)detail::guarded(
-      [&] { record(kind, scope, status.code, status.message, Role::owner, Clock::now()); });
+  (void)detail::guarded([&] {
+    record(kind, {scope, 0}, status.code, status.message, Role::owner, Clock::now());
+  });
 }
 
 void Outcomes::note(const Work& kind, const TopicPartition& of, const Status& status,
                     Role role) noexcept {
   if (status.ok() && !has_failures_) return;
   (void)detail::guarded([&] {
-    record(kind, {of.topic, of.partition}, status.code, status.message, role, Clock::now());
+    record(kind, {{of.topic, of.partition}, 0}, status.code, status.message, role, Clock::now());
   });
 }
 
-void Outcomes::record(const Work& kind, const FindingScope& scope, Errc code,
-                      std::string_view message, Role role, Clock::time_point began) {
+void Outcomes::record(const Work& kind, const RunKey& key, Errc code, std::string_view message,
+                      Role role, Clock::time_point began) {
   const bool is_known = !kind.failing.name.empty();
   const Verdict verdict = is_known && code != Errc::none ? Verdict::fault : verdict_of(code, role);
   if (verdict == Verdict::ignored) return;
@@ -122,7 +124,7 @@ void Outcomes::record(const Work& kind, const FindingScope& scope, Errc code,
   if (verdict == Verdict::success) {
     if (failures == failures_.end()) return;
     auto& runs = failures->second.runs;
-    const auto run = runs.find(scope);
+    const auto run = runs.find(key);
     if (run == runs.end()) return;
     run->second.has_succeeded = true;
     if (is_known || run->second.verdict == Verdict::transition) runs.erase(run);
@@ -132,8 +134,8 @@ void Outcomes::record(const Work& kind, const FindingScope& scope, Errc code,
     failures = failures_.emplace(kind.name, Failures{kind.failing, kind.remedy}).first;
   has_failures_ = true;
   auto& runs = failures->second.runs;
-  if (runs.size() >= runs_per_work_max && !runs.contains(scope)) return;
-  const auto [place, is_new] = runs.try_emplace(scope);
+  if (runs.size() >= runs_per_work_max && !runs.contains(key)) return;
+  const auto [place, is_new] = runs.try_emplace(key);
   Run& run = place->second;
   const bool needs_retries =
       run.has_succeeded || run.verdict == Verdict::transition || verdict == Verdict::transition;
@@ -172,7 +174,9 @@ void Outcomes::report(Findings& all) const {
 // The partitions of a topic that fail with the same code make one finding.
 void Outcomes::report_failures(bool of_known_check, Findings& all) const {
   struct Tally {
-    const std::pair<const FindingScope, Run>* first = nullptr;
+    const FindingScope* first = nullptr;
+    const Run* run = nullptr;  // of `first`
+    const FindingScope* last = nullptr;
     std::size_t count = 0;
   };
   const Clock::time_point now = Clock::now();
@@ -180,13 +184,16 @@ void Outcomes::report_failures(bool of_known_check, Findings& all) const {
   for (const auto& [name, failures] : failures_) {
     if (failures.check.name.empty() == of_known_check) continue;
     std::map<std::tuple<std::string_view, std::string_view, Errc>, Tally> tallies;
-    for (const auto& entry : failures.runs) {
-      if (!lasts(failures, entry.second, now)) continue;
-      Tally& tally = tallies[{entry.first.topic, entry.first.group, entry.second.last.code}];
-      if (tally.count++ == 0) tally.first = &entry;
+    for (const auto& [key, run] : failures.runs) {
+      if (!lasts(failures, run, now)) continue;
+      const FindingScope& scope = key.first;
+      Tally& tally = tallies[{scope.topic, scope.group, run.last.code}];
+      if (tally.count == 0) tally = {&scope, &run, &scope, 1};
+      if (*std::exchange(tally.last, &scope) != scope) ++tally.count;
     }
     for (const auto& [key, tally] : tallies) {
-      const auto& [scope, run] = *tally.first;
+      const FindingScope& scope = *tally.first;
+      const Run& run = *tally.run;
       const Check check = check_of(failures, run);
       std::string cause =
           fmt::format("{}{} {}{}", run.is_intermittent ? "some " : "", name,
@@ -229,9 +236,9 @@ void Outcomes::mark_explained(const Finding& finding) {
   const FindingScope& about = finding.scope;
   const std::lock_guard lock(mutex_);
   for (auto& [name, failures] : failures_) {
-    for (auto one = failures.runs.lower_bound({about.topic});
-         one != failures.runs.end() && one->first.topic == about.topic; ++one) {
-      if (one->first.group == about.group &&
+    for (auto one = failures.runs.lower_bound({{about.topic}, 0});
+         one != failures.runs.end() && one->first.first.topic == about.topic; ++one) {
+      if (one->first.first.group == about.group &&
           check_of(failures, one->second).name == finding.check &&
           failures.check.name != checks::limit_reached.name)
         one->second.explained_at = Clock::now();

@@ -52,9 +52,10 @@ class VARVE_EXPORT Outcomes {
   // A request in progress. It ends with end(), or without an outcome when it is destroyed.
   class Attempt {
    public:
-    Attempt(const Work& kind, FindingScope scope, Millis extra)
+    Attempt(const Work& kind, FindingScope scope, Millis extra, std::size_t source)
         : work_(kind),
           scope_(std::move(scope)),
+          source_(source),
           due_(began_ + kind.patience + std::clamp<Millis>(extra, {}, std::chrono::hours(24))) {}
 
     void note_progress() { due_ = Clock::now() + work_.patience; }
@@ -64,12 +65,15 @@ class VARVE_EXPORT Outcomes {
     friend class Outcomes;
     const Work& work_;
     const FindingScope scope_;
+    const std::size_t source_;
     const Clock::time_point began_ = Clock::now();
     std::atomic<Clock::time_point> due_;
   };
 
-  // `kind` must be static. `extra` is a wait that the request asks for.
-  std::shared_ptr<Attempt> begin(const Work& kind, FindingScope scope = {}, Millis extra = {});
+  // `kind` must be static. `extra` is a wait that the request asks for. A success says nothing about
+  // the failures of another `source` in the same scope.
+  std::shared_ptr<Attempt> begin(const Work& kind, FindingScope scope = {}, Millis extra = {},
+                                 std::size_t source = 0);
   void end(Attempt& attempt, Errc code, std::string_view message, Role role) noexcept;
 
   // The outcome of a request whose wait is not watched. A success is nearly free while none fails.
@@ -102,17 +106,18 @@ class VARVE_EXPORT Outcomes {
     bool has_succeeded = false;    // since the last failure
     bool is_intermittent = false;  // there were successes between its failures
   };
+  using RunKey = std::pair<FindingScope, std::size_t>;  // and the source
   struct Failures {
     Check check{};  // these two are those of the Work
     const char* remedy = nullptr;
-    std::map<FindingScope, Run> runs{};
+    std::map<RunKey, Run> runs{};
   };
 
   static Verdict verdict_of(Errc code, Role role);
   static Check check_of(const Failures& failures, const Run& run);
   static bool lasts(const Failures& failures, const Run& run, Clock::time_point now);
-  void record(const Work& kind, const FindingScope& scope, Errc code, std::string_view message,
-              Role role, Clock::time_point began);
+  void record(const Work& kind, const RunKey& key, Errc code, std::string_view message, Role role,
+              Clock::time_point began);
   void report_failures(bool of_known_check, Findings& all) const;
   void report_waits(Findings& all) const;
   void drop_old_runs();

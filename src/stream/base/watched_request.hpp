@@ -2,6 +2,8 @@
 #pragma once
 
 #include <concepts>
+#include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -38,6 +40,17 @@ FindingScope scope_of_request(const R& request) {
     return scope_of_request(request.request);
   else
     return {};
+}
+
+// Tells apart the types of request that share a Work, and the transactions, which share a scope.
+template <class R>
+std::size_t source_of_request(const R& request) {
+  std::size_t transaction = 0;
+  if constexpr (requires { request.transaction.transactional_id; })
+    transaction = std::hash<std::string>()(request.transaction.transactional_id);
+  else if constexpr (std::same_as<R, InitProducer>)
+    transaction = std::hash<std::optional<std::string>>()(request.transactional_id);
+  return transaction + R::traits.kind;
 }
 
 // The view is valid as long as `reply`.
@@ -91,7 +104,8 @@ void watch_request(Outcomes& outcomes, Outcomes::Role role, Sent<R>& sent) {
     if constexpr (R::traits.patience == Patience::rebalance) kind = &work::rebalances;
     Millis extra{0};
     if constexpr (requires { sent.request.wait; }) extra = sent.request.wait;
-    const auto attempt = outcomes.begin(*kind, scope_of_request(sent.request), extra);
+    const auto attempt = outcomes.begin(*kind, scope_of_request(sent.request), extra,
+                                        source_of_request(sent.request));
     if (kind == &work::rebalances && role == Outcomes::Role::sender) attempt->stop_waiting();
     watch_reply(outcomes, role, attempt, sent.done);
   }

@@ -47,6 +47,8 @@ class CauseIndex {
   explicit CauseIndex(const Findings& all) : all_(all) {
     for (std::size_t i = 0; i < all.size(); ++i) {
       for (const Nearness nearness : {Nearness::node, Nearness::topic, Nearness::anywhere}) {
+        // The failure of one group explains nothing about others.
+        if (nearness == Nearness::topic && !all[i].scope.group.empty()) continue;
         if (nearness != Nearness::node || (all[i].scope == FindingScope()))
           firsts_.try_emplace(place(all[i].check, nearness, all[i]), i);
       }

@@ -77,6 +77,10 @@ Errc Table::refusal() const {
 
 void Table::go_offline(std::string_view violated_rule) {
   offline_ = true;
+  offline_finding_.set(
+      {{checks::offline,
+        "the state in " + folder_ + " contradicts itself, so its requests are refused",
+        "restart the broker, and report invariant_violated in its log as a bug"}});
   (void)check_invariant(context_, folder_, false, violated_rule);
 }
 

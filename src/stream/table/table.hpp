@@ -67,6 +67,7 @@ class VARVE_EXPORT Table final : public Store {
   const std::string writes_name_ = "writes to " + folder_;  // for Outcomes
   Table* const registry_;
   std::atomic<bool> offline_{false};  // until the broker is opened again
+  FindingSlot offline_finding_{context_.findings};
 
   std::mutex io_mutex_;  // for the log, and to change `values_`
   std::optional<Log> log_;

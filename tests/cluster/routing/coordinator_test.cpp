@@ -126,6 +126,15 @@ TEST_CASE("coordinator: a successor deletes offsets of deleted topics, not of un
   CHECK(routed_offset(network, "doomed") == -1);
 }
 
+TEST_CASE("coordinator: a table that contradicts itself is a finding at once", "[health]") {
+  TableHost host;
+  Table table(host.context, "g");
+  static_cast<stream::Store&>(table).go_offline("a rule");
+  const stream::Findings all = host.context.findings.collect();
+  REQUIRE(all.size() == 1);
+  CHECK(all[0].check == "offline");
+}
+
 TEST_CASE("coordinator: an import stores the keys of format version 1", "[cluster][coordinator]") {
   TableHost host;
   Table metadata(host.context, "m");
