@@ -15,7 +15,7 @@ module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev lib
 test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard python3-jwt python3-cryptography
-  python3-grpcio python3-protobuf groff-base zsh universal-ctags
+  python3-grpcio python3-protobuf groff-base zsh doxygen
   libabsl-dev libgoogle-glog-dev strace systemd make meson)
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
@@ -150,22 +150,33 @@ need_classes() {
   CLASSPATH=$classes:$CLASSPATH
 }
 
+# pip_install DESCRIPTION PREFIX PIP_ARG..
+pip_install() {
+  /usr/bin/python3 -m pip --version >/dev/null 2>&1 || need python3-pip
+  say "installing $1 from PyPI"
+  rm -rf "$2"
+  /usr/bin/python3 -m pip install -q --only-binary :all: --target "$2" "${@:3}" ||
+    die "pip could not install $1"
+  touch "$2/installed"
+}
+
 # need_pypi PACKAGE==VERSION..: installs wheels for /usr/bin/python3 and adds them to PYTHONPATH,
 # where they take precedence over Debian's packages.
 need_pypi() {
   local package prefix
   for package in "$@"; do
     prefix=$VARVE_TOOLS/pypi/${package//==/-}
-    if [[ ! -f $prefix/installed ]]; then
-      /usr/bin/python3 -m pip --version >/dev/null 2>&1 || need python3-pip
-      say "installing $package from PyPI"
-      rm -rf "$prefix"
-      /usr/bin/python3 -m pip install -q --only-binary :all: --target "$prefix" "$package" ||
-        die "pip could not install $package"
-      touch "$prefix/installed"
-    fi
+    [[ -f $prefix/installed ]] || pip_install "$package" "$prefix" "$package"
     export PYTHONPATH=$prefix${PYTHONPATH:+:$PYTHONPATH}
   done
+}
+
+# need_pypi_list FILE: like need_pypi for a requirements file, which must also pin every dependency.
+need_pypi_list() {
+  local prefix
+  prefix=$VARVE_TOOLS/pypi/$(/usr/bin/python3 --version | cat - "$1" | sha256sum | cut -c1-16)
+  [[ -f $prefix/installed ]] || pip_install "the packages of $1" "$prefix" --no-deps --requirement "$1"
+  export PYTHONPATH=$prefix${PYTHONPATH:+:$PYTHONPATH}
 }
 
 # need_npm PACKAGE@VERSION..: installs packages from npm and adds them to NODE_PATH and PATH.

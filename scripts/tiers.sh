@@ -2,7 +2,7 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test raft shipped asan-core format lint)
+ci_stages=(test raft shipped asan-core format docs lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
 soak_stages=(long asan tsan gcc noexcept shared single analyze sim cluster-sim crash machines fuzz mutants unattended)
 
@@ -47,6 +47,7 @@ ci_stage() {
     raft) step raft_in_full ;;
     shipped) step ./dev check shipped ;;
     format) step ./dev format --check ;;
+    docs) step ./dev docs ;;
     lint) await_ahead && step ./dev lint ;;
     asan-core) step ./dev check asan-core ;;
     asan | tsan) step ./dev check "$1-quick" ;;

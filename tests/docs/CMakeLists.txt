@@ -37,11 +37,11 @@ add_test(
           README.md CONTRIBUTING.md CHANGELOG.md bench docs tests
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 
-add_test(NAME "docs: the API reference is complete" #
-         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/api.py")
+add_test(NAME "docs: the API reference has every public name, with its comment" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/reference_test.py")
 
-add_test(NAME "docs: the check of the API reference names what to add" #
-         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/api_test.py")
+add_test(NAME "docs: the site keeps the order, links and lists of the pages" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/site_test.py")
 
 add_test(NAME "docs: each alert, event and page has one entry" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/entries.py")

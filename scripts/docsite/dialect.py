@@ -1,0 +1,49 @@
+"""Converts the pages from GitHub's Markdown to the dialect that MkDocs reads."""
+
+import re
+from collections.abc import Callable, Iterator
+
+CODE_OR_LINK = re.compile(r"`[^`\n]*`|(?<=\]\()([^)\s]+)")
+ITEM = re.compile(r"(\d+\.|[-*]) ")
+
+
+def lines_of(markdown: str) -> Iterator[tuple[str, bool]]:
+    """Yields each line, and whether it belongs to a code block."""
+    fence = ""
+    for line in markdown.splitlines():
+        opening = re.match(r" *(`{3,})[^`]*$", line)
+        yield line, bool(fence or opening)
+        if fence:
+            fence = "" if line.strip() == fence else fence
+        elif opening:
+            fence = opening[1]
+
+
+def with_links(markdown: str, change: Callable[[str], str]) -> str:
+    """Replaces the address of each link and image outside code."""
+    return "".join((line if is_code else CODE_OR_LINK.sub(
+        lambda found: change(found[1]) if found[1] else found[0], line)) + "\n"
+        for line, is_code in lines_of(markdown))
+
+
+def from_github(markdown: str) -> str:
+    """MkDocs needs four spaces inside a list item, a blank line before a list and after an item
+    with blocks, and no backslash before a bar in the code of a table."""
+    result = [""]
+    width = 0  # of the current item's marker
+    has_blocks = False
+    for line, is_code in lines_of(markdown):
+        item = None if is_code else ITEM.match(line)
+        if not is_code and line.lstrip().startswith("|"):
+            line = re.sub(r"`[^`]*`", lambda code: code[0].replace(r"\|", "|"), line)
+        if item:
+            if result[-1] and (has_blocks or not width):
+                result.append("")
+            width, has_blocks = item.end(), False
+        elif width and line.startswith(" " * width):
+            has_blocks = has_blocks or is_code or not result[-1]
+            line = "    " + line[width:]
+        elif line and (is_code or not result[-1]):
+            width = 0
+        result.append(line)
+    return "\n".join(result[1:]) + "\n"

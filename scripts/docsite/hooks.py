@@ -1,0 +1,97 @@
+"""The hooks of MkDocs. They add the API reference, the navigation and the linked files."""
+
+import os
+import re
+from importlib import metadata
+from pathlib import Path
+
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.exceptions import PluginError
+from mkdocs.structure.files import File, Files, InclusionLevel
+from mkdocs.structure.pages import Page
+from mkdocs.utils import get_relative_url
+
+from checkout import Checkout
+from dialect import from_github
+from groups import Mismatch
+from navigation import Items, navigation
+from reference import ENTRY_PAGE, FOLDER, Reference, read_reference
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+MERMAID = "assets/mermaid.js"
+# Mermaid's first default is hardly visible on white.
+COLORS = ('%%{init: {"themeVariables": {"xyChart": '
+          '{"plotColorPalette": "#546e7a, #e65100, #1565c0, #2e7d32, #8e24aa"}}}}%%')
+# Material would download the two scripts when a page is opened.
+NPM_FILES = {
+    MERMAID: "@mermaid-js/tiny/dist/mermaid.tiny.js",
+    "assets/iframe-worker.js": "iframe-worker/shim/index.js",
+    "assets/licenses/mermaid.txt": "@mermaid-js/tiny/LICENSE",
+    "assets/licenses/iframe-worker.txt": "iframe-worker/LICENSE",
+}
+
+
+def assets() -> dict[str, str | bytes]:
+    modules = Path(os.environ["NODE_PATH"].split(":")[0])
+    return {
+        **{place: (modules / file).read_bytes() for place, file in NPM_FILES.items()},
+        "assets/licenses/material.txt":
+            metadata.distribution("mkdocs-material").read_text("licenses/LICENSE") or "",
+        "assets/site.css": (HERE / "site.css").read_bytes(),
+    }
+
+
+def pages_of(reference: Reference, files: Files) -> dict[str, str]:
+    pages = {file.src_uri: file.content_string for file in files.documentation_pages()}
+    for name, table in ("first calls", reference.first_calls()), ("pages", reference.contents()):
+        pages[ENTRY_PAGE], count = re.subn(f"<!-- site: {name} -->.*?<!-- end -->", lambda _: table,
+                                           pages[ENTRY_PAGE], flags=re.DOTALL)
+        if count != 1:
+            raise PluginError(f"docs/{ENTRY_PAGE} needs one part <!-- site: {name} -->")
+    return pages | {f"{FOLDER}/{page.name}.md": reference.markdown(page)
+                    for page in reference.pages}
+
+
+def on_config(config: MkDocsConfig) -> None:
+    header = (ROOT / "include/varve/version.hpp").read_text(encoding="utf-8")
+    [version] = re.findall(r'VARVE_VERSION_STRING "(.*)"', header)
+    config.site_name = f"varve {version}"
+
+
+def on_files(files: Files, config: MkDocsConfig) -> None:
+    checkout = Checkout(ROOT)
+
+    def target_of(address: str) -> str | Items:
+        if address != ENTRY_PAGE:
+            return checkout.place_of(os.path.normpath(f"docs/{address}"))
+        items: Items = [{"Overview": address}]
+        for page in reference.pages:
+            items.append({page.title: f"{FOLDER}/{page.name}.md"})
+        return items
+
+    try:
+        reference = read_reference(ROOT)
+        pages = pages_of(reference, files)
+        config.nav = navigation(pages["README.md"], target_of)
+        contents = assets() | {place: checkout.relink(text, f"docs/{place}")
+                               for place, text in pages.items()}
+        contents.update(checkout.linked_files())
+    except (Mismatch, FileNotFoundError) as problem:
+        raise PluginError(str(problem)) from None
+    for place, content in contents.items():
+        if original := files.get_file_from_path(place):
+            files.remove(original)
+        files.append(File.generated(config, place, content=content,
+                                    inclusion=InclusionLevel.INCLUDED))
+
+
+def on_page_markdown(markdown: str, **_: object) -> str:
+    return from_github(markdown).replace("```mermaid\nxychart", f"```mermaid\n{COLORS}\nxychart")
+
+
+def on_page_content(html: str, page: Page, **_: object) -> str:
+    """Mermaid is large, so only pages with a diagram load it."""
+    if 'class="mermaid"' not in html:
+        return html
+    return f'{html}<script src="{get_relative_url(MERMAID, page.url)}"></script>'

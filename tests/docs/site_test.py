@@ -1,0 +1,77 @@
+"""Tests how the scripts of ./dev docs prepare the pages. MkDocs does not run."""
+
+import importlib
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/docsite"))
+checkout, dialect, navigation = map(importlib.import_module, ["checkout", "dialect", "navigation"])
+
+INDEX = """# Manual
+
+Read [a first
+log](first.md), then [writing](write.md).
+
+## Library
+
+| To | Read |
+|---|---|
+| Append | [Writing](write.md#top), [`Log`](log.md), [a site](https://example.com/a.md) |
+| [Tuning](tune.md) | Speed |
+
+See also [the rest](rest.md) and [tuning](tune.md).
+"""
+
+
+class Navigation(unittest.TestCase):
+    def test_it_follows_the_index_and_has_each_page_once(self):
+        self.assertEqual(navigation.navigation(INDEX, str), [
+            {"Start": [{"Overview": "README.md"}, {"A first log": "first.md"}]},
+            {"Library": [{"Append": [{"Writing": "write.md"}, {"Log": "log.md"}]},
+                         {"Tuning": "tune.md"}, {"The rest": "rest.md"}]}])
+
+
+class Dialect(unittest.TestCase):
+    def test_blocks_stay_in_their_list_item(self):
+        self.assertEqual(
+            dialect.from_github("Do:\n1. a\n\n   ```sh\n   - b\n   ```\n2. c\n3. d\n\n   \ne\n"),
+            "Do:\n\n1. a\n\n    ```sh\n    - b\n    ```\n\n2. c\n3. d\n\n    \ne\n")
+
+    def test_a_bar_is_unescaped_only_in_the_code_of_a_table(self):
+        self.assertEqual(dialect.from_github("| `a\\|b` | c\\|d |\n\n`e\\|f`\n"),
+                         "| `a|b` | c\\|d |\n\n`e\\|f`\n")
+
+
+class LinkedFiles(unittest.TestCase):
+    def setUp(self):
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in {"NOTES.md": "[a](docs/a/b.md#c) [d](examples)\n", "unlinked.md": "",
+                           "examples/one.cpp": "// ```\n", "examples/.hidden": ""}.items():
+            (root / name).parent.mkdir(exist_ok=True)
+            (root / name).write_text(text, encoding="utf-8")
+        self.checkout = checkout.Checkout(root)
+
+    def test_links_lead_to_copies_and_back(self):
+        self.assertEqual(self.checkout.relink("[a](../../NOTES.md#top)", "docs/a/b.md"),
+                         "[a](../source/NOTES.md#top)\n")
+        files = dict(self.checkout.linked_files())
+        self.assertCountEqual(files, ["source/NOTES.md", "source/examples.md",
+                                      "source/examples/one.cpp.md"])
+        self.assertEqual(files["source/NOTES.md"], "[a](../a/b.md#c) [d](examples.md)\n")
+        self.assertIn("(examples/one.cpp.md)", files["source/examples.md"])
+        self.assertIn("````cpp\n// ```\n````", files["source/examples/one.cpp.md"])
+
+    def test_code_and_other_addresses_stay(self):
+        page = "`[a](../../b)` [c](#d) [e](https://example.com)\n```cpp\n[&](../../f)\n```\n"
+        self.assertEqual(self.checkout.relink(page, "docs/a/b.md"), page)
+
+    def test_a_link_to_nothing_names_its_page(self):
+        for address in "../gone.cpp", "../..":
+            with self.assertRaisesRegex(FileNotFoundError, f"docs/b.md links to {address}"):
+                self.checkout.relink(f"[a]({address})", "docs/b.md")
+
+
+if __name__ == "__main__":
+    unittest.main()
