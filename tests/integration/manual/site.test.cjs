@@ -1,0 +1,124 @@
+// Browses and searches the manual through file:// addresses. Arguments: the site, and a folder for screenshots.
+const assert = require('node:assert/strict');
+const fs = require('node:fs');
+const path = require('node:path');
+const { after, afterEach, before, beforeEach, test } = require('node:test');
+const { pathToFileURL } = require('node:url');
+const { chromium } = require('playwright-core');
+
+const [site, shots] = process.argv.slice(2).map((folder) => path.resolve(folder));
+const BASE = `${pathToFileURL(site)}/`;
+const SIZES = { desktop: { width: 1400, height: 900 }, phone: { width: 390, height: 800 } };
+const PAGES = fs.readdirSync(site, { recursive: true }).filter((file) => file.endsWith('.html') && file !== '404.html');
+const read = (file) => fs.readFileSync(path.join(site, file), 'utf8');
+
+let browser, page, faults;
+
+before(async () => {
+  browser = await chromium.launch({
+    executablePath: process.env.CHROMIUM,
+    args: ['--host-resolver-rules=MAP * ~NOTFOUND', '--no-proxy-server', '--disable-quic', '--disable-gpu'],
+  });
+});
+after(() => browser.close());
+
+beforeEach(async () => {
+  faults = [];
+  page = await browser.newPage({ viewport: SIZES.desktop, reducedMotion: 'reduce', offline: true });
+  page.setDefaultTimeout(60_000);
+  page.on('pageerror', (error) => faults.push(error.stack));
+  page.on('request', (request) => request.url().startsWith(BASE) || faults.push(`outside: ${request.url()}`));
+  page.on('requestfailed', (request) => faults.push(`${request.failure().errorText}: ${request.url()}`));
+});
+afterEach(async () => {
+  await page.close();
+  assert.deepEqual(faults, []);
+});
+
+/** Returns the links to the results, once there are some. */
+async function search(query) {
+  await page.goto(`${BASE}index.html`);
+  await page.getByRole('textbox', { name: 'Search' }).click();
+  await page.locator('.md-search-result__meta', { hasText: 'Type to start searching' }).waitFor();
+  await page.keyboard.insertText(query);
+  await page.keyboard.press('End');
+  const results = page.locator('.md-search-result__link');
+  await results.locator('mark').first().waitFor();
+  return results;
+}
+
+for (const [query, expected] of [
+  ['open_reader', 'reference/api/log.html?h=open_reader#Log.open_reader'],
+  ['varve_append', 'reference/api/c.html?h=varve_append#varve_append'],
+  ['fsync', '.html'],
+  ['dead letter', 'queue'],
+  ['Models of state machines', 'internals/testing.html'],
+]) {
+  test(`the search finds ${query}`, async () => {
+    const results = await search(query);
+    const result = results.and(page.locator(`[href*="${expected}"]:visible`)).first();
+    await result.waitFor();
+    await page.screenshot({ path: `${shots}/search-${query.replaceAll(' ', '-')}.png` });
+    await result.click();
+    await page.waitForURL(/\?h=/);
+    assert.match(await page.locator('article.md-content__inner').innerText(), RegExp(query.replace(' ', '[ -]'), 'i'));
+  });
+}
+
+for (const [name, file] of Object.entries({
+  index: 'index.html', guide: 'library/queue.html', api: 'reference/api.html', log: 'reference/api/log.html',
+})) {
+  test(`${file} fits a desktop and a phone`, async () => {
+    for (const [device, size] of Object.entries(SIZES)) {
+      await page.setViewportSize(size);
+      await page.goto(BASE + file);
+      await page.screenshot({ path: `${shots}/${name}-${device}.png` });
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), device);
+    }
+  });
+}
+
+test('the reference shows signatures and comments as they are written', async () => {
+  await page.goto(`${BASE}reference/api/records.html`);
+  const text = await page.locator('article.md-content__inner').innerText();
+  assert.ok(text.includes('A Result<bool> or Result<std::optional<T>> is not tested as such'));
+  assert.ok(text.includes('OwnedRecord to_owned(const RecordView& record);'));
+  assert.ok(text.includes('"<meaning of the code>: <context>"'));
+  await page.goto(`${BASE}reference/api/python.html`);
+  assert.equal(await page.locator('.declaration', { hasText: /^Log\.__init__¶$/ }).count(), 1);
+});
+
+test('a link to a header shows the header', async () => {
+  await page.goto(`${BASE}reference/api/log.html`);
+  await page.getByRole('link', { name: '<varve/log.hpp>' }).click();
+  await page.getByText('class VARVE_EXPORT Log {').waitFor();
+});
+
+test('every diagram is drawn', async () => {
+  const files = PAGES.filter((file) => read(file).includes('class="mermaid"'));
+  assert.notEqual(files.length, 0);
+  for (const file of files) {
+    await page.goto(BASE + file);
+    // Material replaces each <pre> with a <div> whose drawing is in a closed shadow root.
+    await page.locator('div.mermaid').nth(read(file).split('class="mermaid"').length - 2).waitFor();
+    for (const diagram of await page.locator('div.mermaid').all()) {
+      assert.ok((await diagram.boundingBox()).height > 50, file);
+    }
+    await page.locator('div.mermaid').first().screenshot({ path: `${shots}/diagram-${path.parse(file).name}.png` });
+  }
+});
+
+test('every page loads only files of the site, and its relative links lead to such files', () => {
+  assert.ok(PAGES.length > 100);
+  const broken = [];
+  for (const file of PAGES) {
+    for (const [, tag, address] of read(file).matchAll(/<(a|img|link|script)\b[^>]*? (?:href|src)="([^"]*)"/g)) {
+      const url = new URL(address, BASE + file);
+      if (tag === 'a' && url.protocol !== 'file:') continue;
+      if (!url.href.startsWith(BASE) || !fs.statSync(url, { throwIfNoEntry: false })?.isFile()) {
+        broken.push(`${file}: ${address}`);
+      }
+    }
+  }
+  assert.deepEqual(broken, []);
+});
