@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes to build/dist what users download: the source archive, the single header, the Debian
-packages, the portable command, the wheel, the Helm chart, the recipes for Conan and vcpkg, and
-their checksums."""
+packages, the portable command, the wheel, the Helm chart, the recipes for Conan and vcpkg, the
+manual, and their checksums."""
 
 import argparse
 import hashlib
@@ -62,6 +62,14 @@ def write_sources(options: argparse.Namespace, version: str, work: Path, results
     write_archive(recipes, results / f"{recipes.name}.tar.gz")
 
 
+def write_manual(version: str, work: Path, results: Path) -> None:
+    subprocess.run([ROOT / "dev", "docs"], check=True)
+    manual = work / f"varve-manual-{version}"
+    shutil.copytree(ROOT / "build/site", manual)
+    shutil.copy(ROOT / "LICENSE", manual)
+    write_archive(manual, results / f"{manual.name}.tar.gz")
+
+
 def write_packages(version: str, work: Path, results: Path) -> None:
     subprocess.run([ROOT / "dev", "package"], check=True,
                    env=os.environ | {"VARVE_SKIP_UNAVAILABLE": "OFF"})
@@ -91,6 +99,7 @@ def main() -> None:
         results = work / "results"
         results.mkdir()
         write_sources(options, version, work, results)
+        write_manual(version, work, results)
         write_packages(version, work, results)
         say("building the wheel")
         make_wheel(work, results)

@@ -19,6 +19,7 @@ jobs:
           home=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           ./dev release --homepage "$home" --url "$home/releases/download/$GITHUB_REF_NAME"
       - run: VARVE_DIST=build/dist tests/integration/release/run
+      - run: VARVE_SITE=build/site tests/integration/manual/run
       - uses: actions/upload-artifact@v4
         with:
           name: dist

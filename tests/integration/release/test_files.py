@@ -69,6 +69,14 @@ class Files(unittest.TestCase):
         self.assertIn("Chart.yaml", sources)
         self.assertEqual(files_in("varve-chart-*"), sources)
 
+    def test_the_manual_has_its_search_and_licences(self):
+        files = files_in("varve-manual-*")
+        self.assertIn(b"open_reader", files["search/search_index.js"])
+        for name in "index.html", "reference/api/log.html", "LICENSE":
+            self.assertIn(name, files.keys())
+        for name in "material", "mermaid", "iframe-worker":
+            self.assertIn(b"Permission is hereby granted", files[f"assets/licenses/{name}.txt"])
+
     def test_the_portable_command_has_its_licences(self):
         files = files_in("varve-*-linux-*")
         folder = "share/doc/varve/third-party"
