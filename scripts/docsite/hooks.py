@@ -77,7 +77,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
         contents = assets() | {place: checkout.relink(text, f"docs/{place}")
                                for place, text in pages.items()}
         contents.update(checkout.linked_files())
-    except (Mismatch, FileNotFoundError) as problem:
+    except (Mismatch, FileNotFoundError, ValueError) as problem:
         raise PluginError(str(problem)) from None
     for place, content in contents.items():
         if original := files.get_file_from_path(place):
@@ -86,7 +86,9 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
                                     inclusion=InclusionLevel.INCLUDED))
 
 
-def on_page_markdown(markdown: str, **_: object) -> str:
+def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
+    if page.url.startswith(("internals/", "source/")):
+        page.meta.setdefault("search", {"boost": 0.3})  # the users' pages come first
     return from_github(markdown).replace("```mermaid\nxychart", f"```mermaid\n{COLORS}\nxychart")
 
 
