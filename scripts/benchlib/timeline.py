@@ -23,8 +23,9 @@ def draw(title: str, axis: str, interval_s: int, series: dict[str, Samples]) -> 
     """Returns one line for each sample on a logarithmic scale, so that no sample's stall is lost
     in a median. Values must be positive."""
     samples = [sample for group in series.values() for sample in group]
-    lowest = math.floor(math.log10(min(map(min, samples))))
-    highest = math.floor(math.log10(max(map(max, samples)))) + 1
+    values = [value for sample in samples for value in sample]
+    lowest = math.floor(math.log10(min(values)))
+    highest = math.floor(math.log10(max(values))) + 1
     seconds = interval_s * len(samples[0])
 
     def x_of(second: float) -> float:

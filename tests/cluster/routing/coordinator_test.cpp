@@ -129,7 +129,10 @@ TEST_CASE("coordinator: a successor deletes offsets of deleted topics, not of un
 TEST_CASE("coordinator: a table that contradicts itself is a finding at once", "[health]") {
   TableHost host;
   Table table(host.context, "g");
-  static_cast<stream::Store&>(table).go_offline("a rule");
+  {
+    stream::Deferred after;
+    table.ensure(false, "a rule", after);
+  }
   const stream::Findings all = host.context.findings.collect();
   REQUIRE(all.size() == 1);
   CHECK(all[0].check == "offline");
