@@ -276,7 +276,10 @@ class Log:
         return offset.value if status == _native.OK else None
 
     def unpin(self, name: str) -> None:
-        """Durably removes the pin, if there is one. Raises Code.LOCKED if a reader is using it."""
+        """Durably removes the pin, if there is one.
+
+        Unlike remove_reader, it also removes the position of an open reader, until its next commit.
+        """
         lib.varve_pin_remove(self._log, _arguments.text(name))
 
     def pins(self) -> dict[str, Pin]:
