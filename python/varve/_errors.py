@@ -28,9 +28,9 @@ class Error(Exception):
 
     These attributes are None unless they apply to the error and are known:
 
-    damaged_offsets: with CORRUPT, the offsets that cannot be read.
-    available_offsets: with OFFSET_OUT_OF_RANGE, the offsets that the log had for the call.
-    actual_end: with CONFLICT, the offset that the append would have got.
+    - damaged_offsets: with CORRUPT, the offsets that cannot be read.
+    - available_offsets: with OFFSET_OUT_OF_RANGE, the offsets that the log had for the call.
+    - actual_end: with CONFLICT, the offset that the append would have got.
     """
 
     damaged_offsets: "range | None" = None
