@@ -4,7 +4,7 @@ import re
 import textwrap
 
 COMMENT_OR_LITERAL = re.compile(r"""//.*|/\*[\s\S]*?\*/|"(?:\\.|[^"\\\n])*"|(?<!\w)'\\?.'""")
-BANNER = re.compile(r"-{4} .* -+")
+BANNER_OR_LINT = re.compile(r"-{4} .* -+|NOLINT.*")
 TYPE_HEAD = re.compile(r"^\s*(class|struct) ", re.MULTILINE)
 
 
@@ -22,7 +22,7 @@ class HeaderText:
     def comment(self, first: int, end: int) -> str:
         lines = (re.sub(r"^\s*(//|/\*|\*(?!/)) ?|\s*\*/$", "", line)
                  for line in self.lines[first:end])
-        return "\n".join(line for line in lines if not BANNER.fullmatch(line)).strip()
+        return "\n".join(line for line in lines if not BANNER_OR_LINT.fullmatch(line)).strip()
 
     def preamble(self) -> str:
         return self.comment(0, next(line for line, code in enumerate(self.code) if code.strip()))
@@ -73,8 +73,8 @@ class HeaderText:
 
 
 def tidy(lines: list[str]) -> str:
-    """Removes the indentation and internal macros, and keeps continued parameters aligned."""
-    code = re.sub(r"VARVE_DETAIL_\w+::", "", "\n".join(lines))
+    """Removes indentation, internal macros and NOLINT, and keeps continued parameters aligned."""
+    code = re.sub(r"VARVE_DETAIL_\w+::| *// NOLINT.*", "", "\n".join(lines))
     lines = textwrap.dedent(code).rstrip().splitlines()
     shift = 0
     for number, line in enumerate(lines):

@@ -37,8 +37,9 @@ class VARVE_EXPORT Box {
   }
 
   // Both lock it.
+  // NOLINTNEXTLINE(a-check): a reason
   void close();
-  void seal();
+  void seal();  // NOLINT(a-check)
 
  private:
   struct Secret {};
@@ -111,7 +112,7 @@ class SmallTree(unittest.TestCase):
         self.assertIn("explicit Box(int size = {});  // empty\n", page)
 
     def test_neighbours_share_a_comment(self):
-        self.assertIn("void close();\nvoid seal();\n```\n\nBoth lock it.", self.page("cpp"))
+        self.assertIn("void close();\nvoid seal();\n```\n\nBoth lock it.\n", self.page("cpp"))
 
     def test_comments_of_the_header_and_between_members_are_kept(self):
         for comment in "\nBoxes.\n", "\nThe calls below block.\n":
