@@ -82,6 +82,11 @@ class Reference:
         for block, sharing in groupby(fields, key=lambda one: one.block):
             first, *others = sharing
             yield anchors([first, *others])
+            if others and block.comment:
+                # It may describe only the first field, so it must not stand below the last.
+                comment = "".join(f"// {line}".rstrip() + "\n"
+                                  for line in block.comment.splitlines())
+                block = Block(comment + block.code, "", block.note)
             yield from self.block(block, language, first)
 
     def section(self, declarations: list[Declaration], language: str, level: int) -> Iterator[str]:

@@ -51,6 +51,12 @@ struct Lid {
   int width = 10'000;  // in mm
 };
 
+struct Label {
+  // Never empty.
+  const char* text;
+  int size;
+};
+
 }  // namespace varve::inline v0
 """,
     "include/varve/c.h": """/* The C API. */
@@ -120,6 +126,10 @@ class SmallTree(unittest.TestCase):
 
     def test_a_plain_struct_is_shown_whole(self):
         self.assertIn("struct Lid {\n  int width = 10'000;  // in mm\n};", self.page("cpp"))
+
+    def test_the_comment_of_several_fields_stays_above_the_first(self):
+        self.assertIn("```cpp\n// Never empty.\nconst char* text;\nint size;\n```",
+                      self.page("cpp"))
 
     def test_nothing_internal_is_shown(self):
         for language in WHOLE:
