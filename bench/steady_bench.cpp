@@ -32,7 +32,7 @@ void append_trimmed(Sample& sample, std::size_t record_bytes, std::size_t batch)
         store.append(payload, number, batch);
     }
   };
-  while (number < 2 * kept) append_some();
+  for (std::uint64_t filled = 0; filled < 2 * kept; filled = number) append_some();
   const std::uint64_t first = number;
   const Stopwatch watch;
   while (watch.seconds() < steady_seconds()) append_some();

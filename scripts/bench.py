@@ -48,6 +48,8 @@ def arguments(works: list[str]) -> argparse.Namespace:
     options = parser.parse_args()
     if options.megabytes is not None and options.megabytes < 1:
         parser.error("--megabytes must be at least 1")
+    if options.quick and options.write_docs:
+        parser.error("the manual describes full samples; leave out --quick or --write-docs")
     if is_whole_manual(options) and options.no_kafka:
         parser.error("the manual shows Kafka; leave out --no-kafka, or select works with --only")
     for flag, path in ("--varve", options.varve), ("--baseline", options.baseline):

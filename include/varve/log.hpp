@@ -376,9 +376,12 @@ class VARVE_EXPORT Log {
   // the log is a replica that another process has open. Without replication: high_watermark().
   Result<Offset> read_barrier(std::chrono::milliseconds timeout) const;
 
+  // The segments, oldest first.
   std::vector<SegmentInfo> segments() const;
+  // The current counters and gauges.
   Metrics metrics() const noexcept;
-  const RecoveryReport& recovery() const& noexcept;  // of this open
+  // What recovery did when this Log was opened.
+  const RecoveryReport& recovery() const& noexcept;
   const RecoveryReport recovery() const&& { return recovery(); }
 
   // Does the chores that are due (Background::manual) and returns. Harmless otherwise.

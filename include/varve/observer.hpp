@@ -94,6 +94,7 @@ class Observer {
   virtual void on_synced(Offset /*durable*/, std::chrono::nanoseconds /*took*/) {}
   // An append was refused for want of room, or soon will be; see Errc::no_space.
   virtual void on_no_space(const Error&) {}
+
   virtual void on_failed(const Error&) {}  // the log takes no more appends until it is reopened
   // Background work has begun to fail, and is retried. `task` is "preallocation", "compaction", or
   // "housekeeping" for rolls and retention; it is valid during the call. Only compaction reports a

@@ -388,6 +388,7 @@ class Replicator {
   virtual Result<void> commit_reader(std::string_view /*name*/, Offset /*offset*/) {
     return unsupported("named readers");
   }
+
   virtual void close_reader(std::string_view /*name*/) noexcept {}  // the position stays
   // Succeeds if there is no such name.
   virtual Result<void> remove_reader(std::string_view /*name*/) {

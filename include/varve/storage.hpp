@@ -234,6 +234,7 @@ class StorageBackend {
 
   // Atomically gives `from` the name `to`, replacing what had it.
   virtual Result<void> rename(std::string_view from, std::string_view to) = 0;
+
   virtual Result<void> remove(std::string_view name) = 0;
 
   // Identifies the class of a storage that can share files: return &storage_kind<YourStorage>.

@@ -187,14 +187,15 @@ TEST_CASE("readers: only a forwarding user keeps its name through an election", 
   script.finish_storing();
   script.handle(2, AppendResult{term, 0, script.replica->tail().last_index()});
   script.handle(2, ReaderReport{.table = {1, 1, {{"w", 1, script.self, 5, 0, 0}}}});
-  REQUIRE(result_of_call<Offset>([&](auto done) { script.replica->open_reader("w", {}, done); }));
+  REQUIRE(result_of_call<Offset>(
+      [&](const auto& done) { script.replica->open_reader("w", {}, done); }));
   const auto is_in_use = [&] {
     script.handle(3, AskReader{9, "w"});
     return script.last<ReaderReport>(3).value().in_use;
   };
   CHECK(is_in_use());
   CHECK(fails_with(
-      result_of_call<Offset>([&](auto done) { script.replica->remove_reader("w", done); }),
+      result_of_call<Offset>([&](const auto& done) { script.replica->remove_reader("w", done); }),
       Errc::locked, {"self"}));
   const std::uint64_t last = script.replica->tail().last_index();
   script.handle(2, RequestVote{term + 1, last, term, true, false});

@@ -68,6 +68,7 @@ class VARVE_EXPORT AccessControl {
                           std::span<const Mechanism> remove = {});
   // Returns std::errc::no_such_file_or_directory for an unknown user. The user's ACLs remain.
   Result<void> remove_user(std::string_view user);
+
   std::vector<UserInfo> users() const;  // sorted by name
 
   // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes a few
@@ -91,6 +92,7 @@ class VARVE_EXPORT AccessControl {
   // an error may then leave some of them. Returns Errc::invalid_argument if nothing matches and the
   // filter has a name, principal or host that no valid ACL can have.
   Result<std::vector<Acl>> remove_acls(const AclFilter& filter);
+
   std::vector<Acl> acls(const AclFilter& filter = {}) const;
   bool enforces_acls() const noexcept;
   // Why this ACL would not be enforced, with the remedy; empty if it would be. Also reports a

@@ -40,6 +40,7 @@ class VARVE_EXPORT SaslExchange {
   SaslExchange(std::shared_ptr<AccessControl> access, Mechanism mechanism, std::string host);
   // For OAUTHBEARER.
   SaslExchange(std::shared_ptr<TokenVerifier> tokens, std::string host);
+
   SaslExchange(const SaslExchange&) = delete;
   SaslExchange& operator=(const SaslExchange&) = delete;
   ~SaslExchange();

@@ -86,6 +86,7 @@ class VARVE_EXPORT TokenVerifier {
   static Result<std::shared_ptr<TokenVerifier>> open_all(std::vector<TokenOptions> issuers);
   // The check of the options with which open_all() begins. Reads no file and no URL.
   static Result<void> check_issuers(const std::vector<TokenOptions>& issuers);
+
   TokenVerifier(const TokenVerifier&) = delete;
   TokenVerifier& operator=(const TokenVerifier&) = delete;
   ~TokenVerifier();  // waiting checks end as `busy`

@@ -83,6 +83,7 @@ class VARVE_EXPORT Client {
   // 0 partitions: the broker's default.
   Result<void> create_topic(std::string_view name, std::uint32_t partitions = 0,
                             const stream::TopicConfig& config = {});
+
   Result<void> remove_topic(std::string_view name);
   Result<std::vector<std::string>> topics();
 

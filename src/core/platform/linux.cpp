@@ -19,7 +19,9 @@
 #include <cerrno>
 #include <climits>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <span>
 #include <string_view>
 #include <thread>
 
@@ -124,16 +126,19 @@ std::optional<bool> has_counted_fast_commits(int fd) noexcept {
 
 // For overlayfs, which does not reveal the file system below it.
 std::optional<bool> any_ext4_has_fast_commits() noexcept {
-  DIR* const devices = ::opendir("/proc/fs/ext4");
-  if (devices == nullptr) {
+  dirent** devices = nullptr;
+  const int count = ::scandir("/proc/fs/ext4", &devices, nullptr, nullptr);
+  if (count < 0) {
     struct stat status {};
     const bool has_no_ext4 = errno == ENOENT && ::stat("/proc/fs/nfsd", &status) == 0;
     return has_no_ext4 ? std::optional(false) : std::nullopt;  // Linux always makes that directory
   }
   std::optional<bool> found = false;
-  for (const dirent* one = nullptr; found == false && (one = ::readdir(devices)) != nullptr;)
-    if (one->d_name[0] != '.') found = has_counted_fast_commits(&one->d_name[0]);
-  ::closedir(devices);
+  for (dirent* const one : std::span(devices, static_cast<std::size_t>(count))) {
+    if (found == false && one->d_name[0] != '.') found = has_counted_fast_commits(&one->d_name[0]);
+    std::free(one);
+  }
+  std::free(static_cast<void*>(devices));
   return found;
 }
 

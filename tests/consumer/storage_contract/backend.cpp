@@ -126,6 +126,7 @@ class Backend final : public StorageBackend {
   Result<std::vector<FileEntry>> list() const override {
     const std::lock_guard lock(mutex_);
     std::vector<FileEntry> entries;
+    entries.reserve(files_.size());
     for (const auto& file : files_) entries.push_back({file.first, FileKind::file});
     return entries;
   }
