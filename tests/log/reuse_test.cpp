@@ -225,15 +225,15 @@ TEST_CASE("reuse: deleted records leave the disk within a minute", "[log][reuse]
   CHECK(read_back(log).exact());
 }
 
-TEST_CASE("reuse: two files are kept, and the others shrink in steps", "[log][reuse]") {
+TEST_CASE("reuse: four files are kept, and the others shrink in steps", "[log][reuse]") {
   const auto storage = make_memory_storage();
   Options options = reusing();
   options.segment_bytes = 1U << 20U;
   Log log = open_log(storage, options);
-  fill_segments(log, 4);
+  fill_segments(log, 6);
   REQUIRE(log.truncate_prefix(log.segments().back().offsets.begin));
   const std::vector<std::string> names = free_names(*storage);
-  REQUIRE(names.size() == 3);
+  REQUIRE(names.size() == 5);
   for (std::uint64_t kib = 768; kib > 0; kib -= 256) {
     REQUIRE(log.tick());
     CHECK(storage->stat(names.front()).value().size == kib << 10U);
@@ -249,9 +249,9 @@ TEST_CASE("reuse: two files are kept, and the others shrink in steps", "[log][re
 TEST_CASE("reuse: the background frees a file that is not kept", "[log][reuse]") {
   const auto storage = make_memory_storage();
   Log log = open_log(storage, {.segment_bytes = 1U << 20U});
-  fill_segments(log, 6);
+  fill_segments(log, 8);
   REQUIRE(log.truncate_prefix(log.segments().back().offsets.begin));
-  CHECK(comes_true([&] { return free_names(*storage).size() <= 2; }));
+  CHECK(comes_true([&] { return free_names(*storage).size() <= 4; }));
 }
 
 TEST_CASE("reuse: what compaction has replaced is not reused", "[log][reuse]") {

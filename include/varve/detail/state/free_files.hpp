@@ -107,7 +107,8 @@ class FreeFiles {
   }
 
  private:
-  static constexpr std::size_t kept_max = 2;
+  static constexpr std::size_t kept_max =
+      4;  // retention passes several segments of a fast writer at once
   // The rest of keep_time is for freeing a file that was not reused.
   static constexpr std::chrono::milliseconds reuse_time{50'000};
   // A reader that was just passed soon closes the file. If it were the last to, it would free it.
