@@ -76,7 +76,7 @@ std::int64_t PartitionSpace::available() noexcept {
 
 // With the smallest segments, files that are kept for reuse would take more than retention.bytes.
 std::int64_t PartitionSpace::unused() noexcept {
-  return segment_bytes_max_ > fitted_bytes_min ? budget_->available() : 0;
+  return segment_bytes_max_ > fitted_bytes_min ? budget_->available() : available();
 }
 
 }  // namespace varve::inline v0::stream
