@@ -115,6 +115,28 @@ TEST_CASE("reader commit: deletion follows only what is synced", "[log][named_re
   CHECK(rig.writer.start_offset() == rig.writer.end_offset());
 }
 
+TEST_CASE("reader commit: frees segments after a truncation has lowered the position",
+          "[log][named_reader]") {
+  Rig rig;
+  const Offset end = rig.writer.end_offset();
+  {
+    Reader reader = rig.open({.ack = Ack::os});
+    reader.seek(end);
+    REQUIRE(reader.commit());
+  }
+  REQUIRE(rig.writer.truncate_suffix(Offset{1}));
+  while (rig.writer.end_offset() < end) REQUIRE(append_text(rig.writer, "refill"));
+  REQUIRE(rig.writer.roll());
+
+  // The file still has `end`, from an earlier epoch, so this commit seems to move nothing.
+  Reader reader = rig.open({.ack = Ack::os});
+  REQUIRE(reader.next_offset() == Offset{1});
+  while (reader.next_offset() < end) REQUIRE(reader.advance());
+  REQUIRE(reader.commit());
+  REQUIRE(rig.writer.tick());
+  CHECK(rig.writer.start_offset() == end);
+}
+
 TEST_CASE("reader commit: an unsynced one is synced when the reader rests", "[log][named_reader]") {
   Rig rig;
   const Offset start = rig.writer.end_offset();

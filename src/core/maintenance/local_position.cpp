@@ -101,9 +101,10 @@ Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
 }
 
 // The records from the durable position on must be protected, also until this commit has ended.
+// A copy from an earlier epoch may stand for a lower offset than it holds, so it is rewritten.
 bool LocalPosition::can_advance(Offset offset, Epoch epoch, Timestamp now) const {
   const milliseconds expire_after = durable_.pin.expire_after;
-  return slots_.at(durable_slot_) && epoch.value >= latest_.epoch && offset >= latest_.pin.offset &&
+  return slots_.at(durable_slot_) && epoch.value == latest_.epoch && offset >= latest_.pin.offset &&
          offset.value <= core_->visible_end(Visible::committed) &&
          (durable_.pin.offset.value >= core_->marks.start.load() || core_->options.drop_oldest) &&
          (expire_after.count() == 0 || age_of(durable_, now) < expire_after / 2);
