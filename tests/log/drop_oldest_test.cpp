@@ -65,6 +65,25 @@ TEST_CASE("drop oldest: a named reader counts what it has lost", "[log][drop_old
   CHECK(fails_with(strict.next(), Errc::offset_out_of_range));
 }
 
+TEST_CASE("drop oldest: counts from where a truncation left a closed reader",
+          "[log][drop_oldest]") {
+  Log log = open_log(make_memory_storage(), buffer());
+  add_samples(log, 5);
+  {
+    Reader reader = log.open_reader("uplink").value();
+    reader.seek({5});
+    REQUIRE(reader.commit());
+  }
+  for (const std::uint64_t end : {2U, 7U, 12U}) {
+    REQUIRE(log.truncate_suffix({end}));
+    add_samples(log, 8);
+  }
+  add_samples(log, 295);
+  Reader reader = log.open_reader("uplink").value();
+  REQUIRE(reader.advance());
+  CHECK(reader.dropped() == log.start_offset().value - 2);
+}
+
 TEST_CASE("drop oldest: a checkpoint keeps its records", "[log][drop_oldest]") {
   Log log = open_log(make_memory_storage(), buffer());
   REQUIRE(log.checkpoint({0}, bytes("state")));

@@ -14,6 +14,10 @@
 namespace varve::inline v0::detail {
 namespace {
 
+// With Options::drop_oldest a reader's position can be below the start, and the epochs after its
+// own say from where it counts the dropped records.
+constexpr std::size_t buffer_epochs_min = 256;
+
 // The end of the last segment that has no record from `offset` on, or zero.
 std::uint64_t whole_segments_below(const std::vector<SegmentMeta>& sealed, std::uint64_t offset) {
   std::uint64_t end = 0;
@@ -344,6 +348,7 @@ VersionEdit PrefixTrimmer::plan(std::uint64_t new_start,
   VersionEdit edit =
       trim_edit(*versions_.current(), new_start, limit(Deletion::truncation, holds).offset);
   edit.keeps_epoch = pins_.has_readers();
+  if (core_.options.drop_oldest) edit.epochs_min = buffer_epochs_min;
   return edit;
 }
 

@@ -63,6 +63,8 @@ struct VersionEdit : FactsEdit {
 
   // The epoch before the one at the start stays, because readers' pins may refer to it.
   bool keeps_epoch = false;
+  // With keeps_epoch: this many of the latest epochs stay, even if the start has passed them.
+  std::size_t epochs_min = 1;
   // It is on the way out of a full disk, so indexes may be deleted to make space for its manifest.
   bool frees_space = false;
   // It was planned without the change lock, when there had been this many suffix truncations.
@@ -77,7 +79,8 @@ inline bool has_segment(const std::vector<SegmentMeta>& segments, std::uint64_t 
 inline void apply_epochs(ManifestFacts& facts, const VersionEdit& edit) {
   std::vector<EpochStart>& epochs = facts.epochs;
   if (edit.start) {
-    while (epochs.size() > 1 && epochs[1].offset < facts.start_offset) epochs.erase(epochs.begin());
+    while (epochs.size() > edit.epochs_min && epochs[1].offset < facts.start_offset)
+      epochs.erase(epochs.begin());
     if (!edit.keeps_epoch) facts.forget_epochs();
   }
   if (!edit.epoch) return;
