@@ -159,11 +159,7 @@ Result<void> Log::Impl::await_room(std::span<const Record> records,
                                    const Deadline& deadline) const {
   for (RoomPauses pauses(core->room, deadline);;) {
     VARVE_TRY(appender->check_open());
-    const std::uint64_t start = core->marks.start.load();
-    if (refuses(records)) maintenance->trim_now();
-    if (!refuses(records)) return {};
-    // Other threads have used the room, and there is more to drop.
-    if (core->options.drop_oldest && core->marks.start.load() != start) continue;
+    if (!refuses(records) || maintenance->trim_now() || !refuses(records)) return {};
     if (!pauses.pause([&] { return refuses(records); })) return core->room.refusal();
   }
 }

@@ -55,7 +55,7 @@ Result<void> Maintenance::run(Deadline& next) {
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
   note(log_.trimmer.continue_deferred(next));
-  note(log_.trimmer.drop_oldest());
+  if (const auto dropped = log_.trimmer.drop_oldest(); !dropped.has_value()) note(dropped.error());
   note(log_.drop_commits(next));
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
@@ -179,16 +179,17 @@ Result<void> Maintenance::compact_when_due(Deadline& next, Pace pace) {
   return log_.cleaner.compact_when_due(next, pace);
 }
 
-void Maintenance::trim_now() {
+bool Maintenance::trim_now() {
   Deadline ignored;
   (void)log_.sealer.seal_rolled();
   (void)log_.trimmer.apply_retention(ignored);
   (void)log_.trimmer.continue_deferred(ignored);
-  (void)log_.trimmer.drop_oldest();
+  const bool has_dropped = log_.trimmer.drop_oldest().value_or(false);
   log_.files.remove_all();
   if (core_.room.is_log_full() && core_.options.background == Background::manual &&
       !core_.replicated && !log_.cleaner.runs_here())
     (void)compact_when_due(ignored, Pace::free);
+  return has_dropped;
 }
 
 // Also deletes the active segment, which may be all that the log has on a small disk.

@@ -36,8 +36,9 @@ class Maintenance {
 
   // For a full log: applies retention and deferred trims on the calling thread, so that no append
   // is refused only because the background is behind. Errors are left for run() to report. With
-  // Background::manual it also compacts a log that is still full.
-  void trim_now();
+  // Background::manual it also compacts a log that is still full. Returns whether
+  // Options::drop_oldest has made room, which other threads may have used since.
+  bool trim_now();
 
   // For a full disk: deletes at once what was truncated or consumed. Returns whether there was any.
   bool make_room();

@@ -306,23 +306,24 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   return {};
 }
 
-Result<void> PrefixTrimmer::drop_oldest() {
-  while (core_.options.drop_oldest && core_.room.is_log_full()) {
+Result<bool> PrefixTrimmer::drop_oldest() {
+  if (!core_.options.drop_oldest) return false;
+  while (core_.room.is_log_full()) {
     VARVE_TRY(sealer_.seal_rolled());
     MutexLock lock(versions_.locks.change);
     const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
-    if (!core_.room.is_log_full() || sealed.empty()) break;
+    if (!core_.room.is_log_full() || sealed.empty()) continue;  // other threads were faster
     const std::uint64_t end = sealed.front().end_offset;
     const HoldList holds = structural_holds(core_);
     const DeletionLimit allowed = limit(Deletion::truncation, holds);
     core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
-    if (allowed.offset < end) break;
+    if (allowed.offset < end) return false;
     VARVE_TRY_ASSIGN(const Changes changes, commit(plan(end, core_.checkpoint.get())));
     lock.unlock();
     report(changes, "drop_oldest");
-    if (changes.removed.empty()) break;
+    if (changes.removed.empty()) return false;
   }
-  return {};
+  return true;
 }
 
 // Also warns at twice the size that retention would leave, and again at each doubling. A bounded log

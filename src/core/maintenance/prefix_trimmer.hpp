@@ -50,7 +50,8 @@ class PrefixTrimmer {
   bool has_deferred() const;
 
   // Applies Options::drop_oldest if the log is full. Leaves the files to the FileRemover.
-  Result<void> drop_oldest();
+  // Returns whether such a log had room in the end. Other threads may have used it since.
+  Result<bool> drop_oldest();
 
   // Whether a sealed segment lies wholly below the start: the start passed it while it was active.
   bool has_spent() const;
