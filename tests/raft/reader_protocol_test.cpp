@@ -353,15 +353,51 @@ TEST_CASE("readers: only a confirmed leader reports that a name is gone", "[raft
   }
 }
 
-TEST_CASE("readers: the removal of a known name needs no read barrier", "[raft][readers]") {
+TEST_CASE("readers: only a confirmed leader removes a known name", "[raft][readers]") {
   Leading leader;
+  Script& script = leader.script;
   leader.open_elsewhere();
   const Outcome<Offset> removed;
-  leader.script.replica->remove_reader("w", removed.done());
+  script.replica->remove_reader("w", removed.done());
   leader.reply(2);
-  leader.commit();
+  SECTION("it still leads") {
+    script.handle(2, Confirmed{leader.term, script.last<Confirm>(2).value().round});
+    leader.reply(2);
+    leader.commit();
+    CHECK(removed.get());
+    CHECK(script.log->readers().value().empty());
+  }
+  SECTION("its successor had removed the name and added it again") {
+    script.handle(3, ReaderReport{.table = {3, 3, {{"w", 3, 3, 7, 0, 0}}}});
+    script.handle(3, AppendEntries{leader.term + 1, leader.entries(), leader.term, 1});
+    CHECK(fails_with(removed.get(), Errc::not_leader));
+  }
+}
+
+TEST_CASE("readers: only a confirmed leader vouches for its table", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  leader.open_elsewhere();
+  script.handle(3, AskReader{9, "w"});
+  CHECK_FALSE(script.last<ReaderReport>(3).value().is_current);
+  script.handle(2, Confirmed{leader.term, script.last<Confirm>(2).value().round});
+  CHECK(script.last<ReaderReport>(3).value().is_current);
+}
+
+TEST_CASE("readers: a follower removes a known name without a read barrier", "[raft][readers]") {
+  Script script;
+  script.forwards = true;
+  script.restart();
+  script.handle(2, AppendEntries{2, 1, 1, 1});
+  script.finish_storing();
+  const Outcome<Offset> removed;
+  script.replica->remove_reader("w", removed.done());
+  const ReaderTable known{1, 1, {{"w", 1, 2, 5, 0, 0}}};
+  for (int i = 0; i < 2; ++i)  // the first reply makes the owner known
+    script.handle(2, ReaderReport{script.last<AskReader>(2).value().nonce, false, true, known});
+  CHECK(script.last<ChangeReader>(2).value().kind == Verb::remove);
+  script.handle(2, ReaderReport{.table = {2, 2, {}}});
   CHECK(removed.get());
-  CHECK(leader.script.log->readers().value().empty());
 }
 
 TEST_CASE("readers: a closing replica ends its requests", "[raft][readers]") {

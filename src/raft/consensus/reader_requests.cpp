@@ -91,10 +91,21 @@ bool ReaderRequests::is_opening(const std::string& name) const {
   });
 }
 
+// A leader may have been deposed without knowing it. So it vouches for its table only in a second
+// reply, after a read barrier. It can pass one with a full disk, which the asker cannot.
 void ReaderRequests::receive(const Member& from, const AskReader& message) {
+  reply(from, message, false);
+  if (!keeper_.is_current() || message.nonce == 0) return;
+  context_.completions.post([this, from, message] {
+    read_barrier_([this, from, message](const Result<Offset>& end) {
+      if (end && keeper_.is_current()) reply(from, message, true);
+    });
+  });
+}
+
+void ReaderRequests::reply(const Member& to, const AskReader& message, bool is_current) {
   const bool in_use = has_working_user(message.name) || is_opening(message.name);
-  context_.outbox.send(
-      from, ReaderReport{message.nonce, in_use, keeper_.is_current(), keeper_.stored().table});
+  context_.outbox.send(to, ReaderReport{message.nonce, in_use, is_current, keeper_.stored().table});
 }
 
 void ReaderRequests::receive(const Member& from, const ReaderReport& message) {
@@ -158,9 +169,9 @@ ReaderRequests::Step ReaderRequests::check_commit(const Request& request) {
   return Offset{change.offset};
 }
 
-// A leader that was deposed without knowing it may lack a name, whose removal would then succeed.
+// A leader that was deposed without knowing it would take an earlier removal for the one requested.
 // A follower that has not caught up would add a name at records that the others have deleted.
-void ReaderRequests::confirm_leader(Request& request) {
+ReaderRequests::Step ReaderRequests::confirm_leader(Request& request) {
   if (!request.barrier) {
     request.barrier = std::make_shared<std::optional<bool>>();
     context_.completions.post([this, awaited = std::weak_ptr(request.barrier)] {
@@ -171,8 +182,10 @@ void ReaderRequests::confirm_leader(Request& request) {
     request.is_confirmed = *has_passed;
     request.barrier.reset();
     start_poll(request);
-    if (!*has_passed) request.send_at_ms = context_.host.now_ms() + context_.settings.election_ms;
+    if (*has_passed) return check_poll(request);
+    request.send_at_ms = context_.host.now_ms() + context_.settings.election_ms;
   }
+  return std::nullopt;
 }
 
 // The poll only spares a live user. Safety rests on the table's generation and owners.
@@ -185,12 +198,9 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   // Opening a name again at the same replica takes no entry, and so no disk space.
   if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
     return is_current || keeper_.lacks_space() ? resume(change, *row, false) : std::nullopt;
-  // Only then, because a full replica passes no barrier, and a removal is its way out.
-  if (is_current && row == nullptr && change.kind == ReaderVerb::remove) {
-    if (request.is_confirmed) return Offset{};
-    confirm_leader(request);
-    return request.is_confirmed ? check_poll(request) : std::nullopt;
-  }
+  const bool removes = change.kind == ReaderVerb::remove;
+  if (is_current && row == nullptr && removes)
+    return request.is_confirmed ? Offset{} : confirm_leader(request);
   if (row != nullptr && row->owner != poll.owner) {  // the replies may be older than this user
     start_poll(request);
     return std::nullopt;
@@ -200,19 +210,16 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   if (!table.is_used() && !std::ranges::all_of(members, has_replied))
     return check_first_name(request);
   if (!is_current) return std::nullopt;
-  if (row == nullptr && !request.is_confirmed && !keeper_.is_current()) {
-    confirm_leader(request);
+  const auto holder = std::ranges::find(members, row != nullptr ? row->holder : 0, &Member::id);
+  if (holder != members.end() && has_replied(*holder) && poll.in_use.at(holder->id))
+    return Error(Errc::locked, reader_called(change.name) + " is in use at " + holder->address +
+                                   "; destroy that Reader first");
+  // A full follower passes no barrier, and a removal is its way out. It relies on the leader's.
+  const bool needs_barrier = removes ? !poll.is_current : row == nullptr && !keeper_.is_current();
+  if (needs_barrier && !request.is_confirmed) return confirm_leader(request);
+  if (holder != members.end() && !has_replied(*holder) &&
+      context_.host.now_ms() - poll.since_ms < context_.patience_ms(*holder))
     return std::nullopt;
-  }
-  for (const Member& member : members) {
-    if (row == nullptr || member.id != row->holder) continue;
-    if (has_replied(member) && poll.in_use.at(member.id))
-      return Error(Errc::locked, reader_called(change.name) + " is in use at " + member.address +
-                                     "; destroy that Reader first");
-    if (!has_replied(member) &&
-        context_.host.now_ms() - poll.since_ms < context_.patience_ms(member))
-      return std::nullopt;
-  }
   return end_poll(request, members);
 }
 

@@ -69,8 +69,7 @@ class ReaderRequests {
     bool was_sent = false;
     std::uint64_t send_at_ms = 0;
     std::uint64_t sent_to = 0;  // the leader then
-    // For an unknown name: whether a read barrier has passed, and the outcome of the one that is
-    // under way.
+    // Whether a read barrier has passed, and the outcome of the one that is under way.
     bool is_confirmed = false;
     std::shared_ptr<std::optional<bool>> barrier{};
   };
@@ -79,11 +78,12 @@ class ReaderRequests {
 
   void add(ChangeReader change, Done<Offset> done);
   void start_poll(Request& request);
+  void reply(const Member& to, const AskReader& message, bool is_current);
   bool has_working_user(const std::string& name) const;
   bool is_opening(const std::string& name) const;
   Step advance(Request& request);
   Step check_commit(const Request& request);
-  void confirm_leader(Request& request);
+  Step confirm_leader(Request& request);
   Step check_poll(Request& request);
   Step end_poll(Request& request, const Members& members);
   Step check_first_name(const Request& request) const;

@@ -104,7 +104,7 @@ void io(auto& archive, AskReader& message) { archive(message.nonce, message.name
 struct ReaderReport {
   std::uint64_t nonce = 0;
   bool in_use = false;
-  bool is_current = false;  // the sender leads, and has committed an entry of its term
+  bool is_current = false;  // the sender leads, and its table has every committed change
   ReaderTable table{};      // committed
 };
 void io(auto& archive, ReaderReport& message) {
