@@ -18,7 +18,8 @@ TEST_CASE("partition space: a small retention limits segments, but is not a full
   CHECK(storage->unused_bytes() > 1u << 30);
 }
 
-TEST_CASE("partition space: a retention of a few small segments is no ample room for dropped ones") {
+TEST_CASE(
+    "partition space: a retention of a few small segments is no ample room for dropped ones") {
   stream::TopicSettings settings;
   settings.deletes = true;
   settings.retention.bytes = 4u << 20;

@@ -59,7 +59,8 @@ class LoopDisk:
         count = 0
         for folder in {one.parent for one in self.path.rglob("0*.log")}:
             # The killed process may still be deleting one.
-            with contextlib.suppress(FileNotFoundError), max(folder.glob("0*.log")).open("rb") as last:
+            newest = max(folder.glob("0*.log"))
+            with contextlib.suppress(FileNotFoundError), newest.open("rb") as last:
                 count += last.read(43)[40:] == REUSED_SALT
         return count
 
