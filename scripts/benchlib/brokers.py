@@ -117,6 +117,7 @@ class Broker:
             "log.segment.delete.delay.ms=250",
             # By default, retention would not run during a sample.
             "log.retention.check.interval.ms=1000",
+            "log.initial.task.delay.ms=1000",
         ]
         if self.name == "kafka_sync":
             settings.append("log.flush.interval.messages=1")

@@ -26,12 +26,12 @@ REPEATS_MAX = 2
 REPEATING_S = 390  # no sample is repeated after this time, so that a busy machine finishes
 REPEATING_QUICK_S = 45
 SAMPLE_S_MAX = 400
-# By program: how many seconds a JVM warms up, and with which contenders.
+# By program, or for loads with retention: how many seconds a JVM warms up, and with which loads.
 WARM_UPS = {
     "traffic_bench": (60, [f"traffic/{load}/{{}}/{partitions}"
                            for partitions in (1, 100) for load in ("request", "paced")]),
-    "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1",
-                         "load/steady/{}/100"]),
+    "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1"]),
+    "retention": (180, ["load/16k/{}/100", "load/steady/{}/100"]),
 }
 WARM_UP_QUICK_S = 5
 LONG_S = 5  # a sample that took longer is not repeated
@@ -113,7 +113,8 @@ class Sampler:
                 self.brokers[name] = Deployment(name, self.directory)
                 self.brokers[name].start(varve, self.sync_shim)
             if needs_kafka(contender):
-                self.warm_up(name, self.suite.program(contender))
+                retains = contender.startswith("load/steady")
+                self.warm_up(name, "retention" if retains else self.suite.program(contender))
         except (OSError, Failure) as error:
             self.brokers.pop(name).stop()
             raise Failure(f"{contender}: {error}") from None
