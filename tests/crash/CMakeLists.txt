@@ -24,3 +24,7 @@ set_tests_properties("${test}" PROPERTIES LABELS crash)
 set(test "crash: several logs on one journal recover to what was acknowledged")
 add_test(NAME "${test}" COMMAND varve_crash --seed 1 --lives 1)
 set_tests_properties("${test}" PROPERTIES LABELS crash)
+
+set(test "crash: a journal whose creation was killed survives a power loss in its first round")
+add_test(NAME "${test}" COMMAND varve_crash --seed 1799143483120 --lives 1)
+set_tests_properties("${test}" PROPERTIES LABELS crash)

@@ -45,6 +45,9 @@ class JournalDirectory {
   StorageBackend& storage() const noexcept { return *storage_; }  // any thread
   void mark_recovered() noexcept { lock_->mark_recovered(); }
   void unlock() noexcept { lock_.reset(); }
+  Result<void> sync_names() noexcept {
+    return sync_once([this] { return storage_->sync_names(); });
+  }
 
   // ---- while it holds a log ----
 
@@ -203,10 +206,6 @@ class JournalDirectory {
   void close_reader() {
     const std::lock_guard lock(reader_mutex_);
     reader_.reset();
-  }
-
-  Result<void> sync_names() noexcept {
-    return sync_once([this] { return storage_->sync_names(); });
   }
 
   Result<void> remove_files(bool (*matches)(std::string_view)) {

@@ -340,6 +340,8 @@ class JournalWriter {
 
   // Returns a synced ring with the log's leases, and where it has their records in `copied`.
   Result<std::unique_ptr<RingWriter>> fill_ring(LeaseTable& copied) {
+    // A killed process may not have synced the log's manifest. Ring files without one are damage.
+    VARVE_TRY(directory_->sync_names());
     const Offset first{metrics().end_offset};
     VARVE_TRY_ASSIGN(auto ring, RingWriter::create(directory_->storage(),
                                                    random_bits(options_.environment.get()), first,
