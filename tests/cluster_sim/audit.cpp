@@ -244,18 +244,22 @@ void await_health(World& world) {
 
 void settle(World& world) {
   await_health(world);
-  for (PartitionId id = 0; id < world.ledger.partitions().size(); ++id) {
+  const auto write_and_read = [&](PartitionId id) {
     const std::string name = world.ledger.partitions()[id].name();
     require_success(world, "writing to " + name, [&](stream::Broker& broker) {
       recover_if_due(world, broker);
       return write_once(world, broker, id);
     });
     read_all(world, id);
+  };
+  for (PartitionId id = 0; id < world.ledger.partitions().size(); ++id) {
+    const std::string name = world.ledger.partitions()[id].name();
+    write_and_read(id);
     check_start(world, id);
     require_success(world, "the group's offset of " + name,
                     [&](stream::Broker& broker) { return check_group_offset(world, broker, id); });
   }
-  world.ledger.check_transactions();
+  world.ledger.check_transactions(write_and_read);
   check_keepsakes(world);
   check_custody(world);
   if (std::exchange(world.repairs, {}).may_lack_replicas()) ++world.era;

@@ -285,10 +285,15 @@ bool Ledger::has_excuses(std::optional<PartitionId> in) const {
   });
 }
 
-void Ledger::check_transactions() const {
-  for (RecordId id = 0; id < records_.size(); ++id)
-    if (records_[id].offset < 0 && must_be_readable(id))
-      violate(transactions_are_whole, "a committed one lacks " + describe(id));
+void Ledger::check_transactions(const std::function<void(PartitionId)>& read_again) const {
+  const auto is_missing = [&](RecordId id) {
+    return records_[id].offset < 0 && must_be_readable(id);
+  };
+  for (RecordId id = 0, end = records_.size(); id < end; ++id) {
+    if (!is_missing(id)) continue;
+    read_again(records_[id].partition);
+    if (is_missing(id)) violate(transactions_are_whole, "a committed one lacks " + describe(id));
+  }
 }
 
 std::optional<RecordId> Ledger::first_undelivered(const Features& features) const {

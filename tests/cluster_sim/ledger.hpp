@@ -1,6 +1,7 @@
 // Ledger: what clients have sent, were promised and have seen. It uses no code of the broker.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -113,8 +114,8 @@ class Ledger {
   bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
   bool may_be_lost(RecordId id) const { return records_[id].may_be_lost; }
   bool has_excuses(std::optional<PartitionId> in = std::nullopt) const;
-  // After every partition was read to its end.
-  void check_transactions() const;
+  // After every partition was read to its end. A write can arrive after that, and be seen in part.
+  void check_transactions(const std::function<void(PartitionId)>& read_again) const;
   std::optional<RecordId> first_undelivered(const Features& features) const;
 
  private:
