@@ -19,12 +19,23 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 TIMEOUT = 120  # seconds; generous, because the machine may be busy
 
 # Tests should not wait for the delays that suit production.
 FAST_GROUPS = {"groups.initial_rebalance_delay": "0", "groups.session_timeout_min": "1s"}
+
+# Linux sends the parent-death signal when the starting thread ends, so one thread starts all.
+_starter = ThreadPoolExecutor(1)
+
+
+def start_child(command, **options):
+    """Like Popen, but the process is killed when this one ends. After a crash of the test, it would
+    otherwise keep the test's output open, and CTest would wait for its timeout."""
+    command = ["setpriv", "--pdeathsig", "KILL", *command]
+    return _starter.submit(subprocess.Popen, command, **options).result()
 
 
 def wait_until(condition, what, timeout=TIMEOUT, pause=0.02):
@@ -81,7 +92,7 @@ class Server:
             command += ["--set", f"{key}={value}"]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("VARVE_")}
         with self._log.open("w") as log:
-            self.process = subprocess.Popen(command, env=environment, stderr=log)
+            self.process = start_child(command, env=environment, stderr=log)
 
     def wait_ready(self):
         """Returns False if the process ends first."""

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import confluent_kafka as confluent
 from confluent_kafka.admin import AdminClient, NewTopic
-from varve_server import TIMEOUT, Server, wait_until
+from varve_server import TIMEOUT, Server, start_child, wait_until
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 OVERRIDES = {}  # librdkafka settings for every client of the process, such as its login
@@ -129,7 +129,7 @@ class Copier:
     def commits(self):
         if self.process is None or self.process.poll() is not None:
             with self.output.open("a") as output:
-                self.process = subprocess.Popen(self.command, stdout=output, env=self.environment)
+                self.process = start_child(self.command, stdout=output, env=self.environment)
         return self.output.read_text().count("\n")
 
     def kill(self):
