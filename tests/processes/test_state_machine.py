@@ -10,11 +10,12 @@ from contextlib import ExitStack
 from pathlib import Path
 
 
-def free_addresses(count: int) -> list[str]:
-    with ExitStack() as stack:
-        any_port = ("127.0.0.1", 0)
-        servers = [stack.enter_context(socket.create_server(any_port)) for _ in range(count)]
-        return [f"127.0.0.1:{server.getsockname()[1]}" for server in servers]
+def reserve_address(stack: ExitStack) -> str:
+    """The socket never listens. A node can use its port, but no other test is given it."""
+    reserved = stack.enter_context(socket.socket())
+    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reserved.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{reserved.getsockname()[1]}"
 
 
 class Node:
@@ -97,8 +98,8 @@ def run(nodes: list[Node], directory: Path) -> None:
 
 
 def main() -> None:
-    addresses = free_addresses(3)
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
+        addresses = [reserve_address(stack) for _ in range(3)]
         nodes = [Node([sys.argv[1], f"{directory}/{i}", own, *addresses])
                  for i, own in enumerate(addresses)]
         try:

@@ -9,6 +9,7 @@ The command is $VARVE. If the block or a test in it fails, the ends of the nodes
 As a program, it runs its arguments with the addresses of three nodes in $VARVE_BROKER.
 """
 
+import atexit
 import json
 import os
 import random
@@ -19,22 +20,29 @@ import subprocess
 import sys
 import time
 import unittest
+from contextlib import ExitStack
 from pathlib import Path
 
 from varve_server import TIMEOUT, Server, wait_until
 
 FAST_ELECTIONS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
 
-_used_ports = set()
+_reservations = ExitStack()
+atexit.register(_reservations.close)
 
 
-def is_free(port):
-    with socket.socket() as probe:
-        try:
+def reserve(port):
+    """Whether the port is unused and now reserved against other tests, until this process ends."""
+    reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0varve-test-port-{port}")
+        with socket.socket() as probe:
             probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return port not in _used_ports
+    except OSError:
+        reservation.close()
+        return False
+    _reservations.enter_context(reservation)
+    return True
 
 
 def free_address(count=1):
@@ -44,8 +52,7 @@ def free_address(count=1):
     end = max(int(ranges.split()[0]), 20_000)
     while True:
         first = random.SystemRandom().randrange(10_000, end - count)
-        if all(map(is_free, ports := range(first, first + count))):
-            _used_ports.update(ports)
+        if all(map(reserve, range(first, first + count))):
             return f"127.0.0.1:{first}"
 
 
