@@ -63,7 +63,8 @@ class Encryption:
         wait_until(lambda: not any(any(node.directory.glob("tiered-0*/" + "0" * 20 + ".log"))
                                    for node in self.nodes), "the first segment to be archived")
         self.assertEqual(values_of(read_all(self.address, "tiered")), values)
-        wait_until(lambda: len(read_all(self.address, "compacted")) < 200, "compaction")
+        # Few consumers, because librdkafka can abort in a race when one is closed.
+        wait_until(lambda: len(read_all(self.address, "compacted")) < 200, "compaction", pause=2)
         self.assertEqual(values_of(read_all(self.address, "compacted"))[-1], latest)
         consumer = make_consumer(self.address, "SECRET group")
         self.assertEqual(consumer.committed([TopicPartition("tiered", 0)], TIMEOUT)[0].offset, 7)
