@@ -181,7 +181,9 @@ void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   const double seconds = bytes_per_s > 0 ? steady_seconds() : 0;
   const double rounds = std::ceil((seconds > 0 ? seconds * bytes_per_s : 200e6) / round_bytes);
   RawClient client(leader.first, topic.name());
-  const std::int64_t start = client.start_offset(partitions - 1);
+  // The last partitions are filled so far that they can delete a segment before the sample begins.
+  const std::int32_t watched = partitions / 2;
+  const std::int64_t start = client.start_offset(watched);
   std::vector<double> latencies;
   double bytes = 0;
   const Stopwatch watch;
@@ -192,7 +194,7 @@ void retain(Sample& sample, std::int32_t partitions, double bytes_per_s) {
   } while (seconds == 0 && watch.seconds() < steady_seconds());
   sample.set("acknowledged_bytes_per_s", bytes / watch.seconds());
   set_percentiles(sample, latencies);
-  require(quick() || client.start_offset(partitions - 1) > start, "nothing was deleted");
+  require(quick() || client.start_offset(watched) > start, "nothing was deleted");
   topic.remove();
   settle();
 }
