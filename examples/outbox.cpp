@@ -14,18 +14,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-// Calls `use` for each record until it returns false. Reports damage, and continues after it.
-template <class Use>
-void read_on(varve::Reader& reader, Use use) {
-  for (;;) {
-    const auto record = reader.next();
-    if (!record.has_value() && record.error().damaged_offsets())
-      std::cerr << "skipped: " << record.error().message() << '\n';
-    else if (!record.value() || !use(**record))
-      return;
-  }
-}
-
 // The state is the number of cups sold. Each record is an order, and holds its number of cups.
 void place(const char* path, std::uint64_t orders) {
   // No delete_consumed: only a checkpoint may delete records, and it waits for the relay.
@@ -35,10 +23,8 @@ void place(const char* path, std::uint64_t orders) {
   auto checkpoint = log.last_checkpoint().value();
   std::uint64_t sold = checkpoint ? std::stoull(checkpoint->read_all().value()) : 0;
   varve::Reader replay = log.reader(checkpoint ? checkpoint->info().offset : varve::Offset{0});
-  read_on(replay, [&](const varve::RecordView& order) {
-    sold += std::stoull(std::string(varve::text(order.value.value())));
-    return true;
-  });
+  while (const auto order = replay.next().value())
+    sold += std::stoull(std::string(varve::text(order->value.value())));
   checkpoint.reset();  // these two keep files open, and so their disk space
   replay = log.reader(log.end_offset());
 
@@ -60,14 +46,13 @@ void place(const char* path, std::uint64_t orders) {
 
 void relay(const char* path, std::uint64_t orders) {
   auto log = varve::Log::open(path, {.access = varve::Access::read_only}).value();
-  // Only durable orders may leave: a power loss could remove the others and reuse their offsets.
-  varve::Reader outbox = log.open_reader("outbox", {.visible = varve::Visible::durable}).value();
+  varve::Reader outbox = log.open_reader("outbox").value();
   std::cout.exceptions(std::ios::badbit);  // stands in for a broker or a web service
-  read_on(outbox, [&](const varve::RecordView& order) {
-    std::cout << order.offset << ' ' << varve::text(order.value.value()) << std::endl;
+  while (const auto order = outbox.next().value()) {
+    std::cout << order->offset << ' ' << varve::text(order->value.value()) << std::endl;
     if (orders % 100 == 0) outbox.commit().value();
-    return --orders > 0;
-  });
+    if (--orders == 0) break;
+  }
   outbox.commit().value();
 }
 

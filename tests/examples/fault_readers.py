@@ -157,11 +157,12 @@ def outbox_damage(outbox: str, _: str, directory: Path) -> None:
     log = directory / "log"
     finish(outbox, log, "place", "300")
     damage(log, lambda data: 8000)
-    relayed, errors = finish(outbox, log, "relay", "300")
-    assert errors.startswith("skipped: ") and 290 < len(relayed) < 300 and relayed[-1][0] == 299
-    placed, errors = finish(outbox, log, "place", "1")
-    assert errors.startswith("skipped: ")
-    assert placed == [(300, str(sum(int(cups) for _, cups in relayed) + 1))]
+    for _start in range(2):
+        relayed, errors = finish(outbox, log, "relay", "300", status=1)
+        assert "are lost" in errors and 0 < len(relayed) < 300
+        assert [offset for offset, _ in relayed] == list(range(len(relayed)))
+        placed, errors = finish(outbox, log, "place", "1", status=1)
+        assert "are lost" in errors and not placed
 
 
 def outbox_full_disk(outbox: str, _: str, directory: Path) -> None:
