@@ -174,3 +174,28 @@ int varve_reader_commit_at(varve_reader*, uint64_t);
 int varve_log_remove_reader(varve_log*, const char*);
 int varve_log_readers(const varve_log*, varve_pins**);
 int varve_reader_next_block(varve_reader*, size_t, size_t, const varve_record_block**);
+
+HOLDS(VARVE_COMMIT_OS == 256 && VARVE_CHECKPOINT_BYTES_MIN == 16777216);
+
+int varve_set_thread_hook(void (*)(void*, const char*), void*);
+int varve_restore_sigbus_handler(void);
+int varve_value_store(varve_log*, const char*, varve_bytes);
+int varve_value_load(const varve_log*, const char*, void*, size_t, size_t*);
+int varve_sync_async(varve_log*, void (*)(void*, int), void*);
+int varve_completions_sync(varve_completions*, uint64_t, varve_log*);
+int varve_restart_at(varve_log*, uint64_t);
+int varve_journal_uses_direct_io(const varve_journal*);
+uint64_t varve_reader_dropped(const varve_reader*);
+int varve_shared_reader_open(varve_log*, const char*, uint64_t, uint32_t, int64_t,
+                             varve_shared_reader**);
+void varve_shared_reader_close(varve_shared_reader*);
+int varve_shared_reader_take(varve_shared_reader*, int64_t, const varve_record_view**);
+void varve_job_free(const varve_record_view*);
+int varve_shared_reader_done(varve_shared_reader*, uint64_t);
+void varve_shared_reader_stop(varve_shared_reader*);
+uint64_t varve_shared_reader_dropped(const varve_shared_reader*);
+int varve_completions_watch_shared_reader(varve_completions*, uint64_t, const varve_shared_reader*,
+                                          varve_watch**);
+int varve_replay_now(const varve_log*, uint64_t, varve_restore_handler, varve_record_handler,
+                     int (*)(void*, uint64_t, uint64_t), void*, uint64_t*);
+int varve_checkpoint_due(const varve_log*, uint64_t);

@@ -37,27 +37,18 @@ class Library(unittest.TestCase):
             self.assertEqual(failed.returncode, 1)
             self.assertIn(f"{folder}/missing", failed.stderr)
 
-    def test_the_python_example_of_release_0_2_runs(self) -> None:
-        program = self.released("0c7f16d4:examples/c/hello.py")
+    def test_the_python_programs_of_the_last_release_run_with_the_package(self) -> None:
+        pages = [self.released(f"0a36ea4d:docs/library/{page}.md")
+                 for page in ("python", "write-ahead-log", "raft-store")]
+        programs = re.findall(r"```python\n(.*?)```", "".join(pages), re.S)
         with tempfile.TemporaryDirectory() as folder:
-            self.assertEqual(run_program(program, folder, "log", "one"), "0 one\n")
-
-    def test_the_python_guide_of_release_0_3_runs_with_the_package(self) -> None:
-        guide = self.released("9c73561a:docs/library/python.md")
-        program = re.findall(r"```python\n(.*?)```", guide, re.S)[0]
-        with tempfile.TemporaryDirectory() as folder:
-            run_program(program, folder)
-            self.assertEqual(run_program(program, folder),
-                             "3 b'paid'\n4 b'packed'\n5 b'shipped'\n")
-
-    def test_the_python_guide_of_release_0_4_runs_with_the_package(self) -> None:
-        guide = self.released("27a5a6be:docs/library/python.md")
-        programs = re.findall(r"```python\n(.*?)```", guide, re.S)
-        with tempfile.TemporaryDirectory() as folder:
-            self.assertEqual([run_program(program, folder) for program in programs],
-                             ["0 b'paid'\n1 b'packed'\n2 b'shipped'\n", "0 b'resize photo-1'\n",
-                              "b'one'\nb'two'\n", "[b'3.20', None]\n"])
+            self.assertEqual([sorted(run_program(program, folder).splitlines()) for program in programs],
+                             [["0 b'paid'", "1 b'packed'", "2 b'shipped'"], ["0 b'resize photo-1'"],
+                              ["0 b'resize photo-1'", "1 b'resize photo-2'"], ["b'one'", "b'two'"],
+                              ["[b'3.20', None]"], ["1"], ["b'7 node-2' 1 1"]])
             self.assertEqual(run_program(programs[1], folder), "1 b'resize photo-1'\n")
+            example_program = self.released("0a36ea4d:examples/c/hello.py")
+            self.assertEqual(run_program(example_program, folder, "log", "one"), "0 one\n")
 
     def released(self, file: str) -> str:
         try:

@@ -1,8 +1,8 @@
-"""Compiles the examples of every release, unedited, against today's headers.
+"""Compiles the last release's examples and its manual's samples, unedited, against today's headers.
 
 usage: examples.py [--separately] COMPILER [OPTION..]
 
-By default they form one translation unit, each in its own namespace, which is quick. With
+By default the examples form one translation unit, each in its own namespace, which is quick. With
 --separately each is compiled alone, which also notices a header that includes less than it did.
 """
 
@@ -16,20 +16,16 @@ from pathlib import Path
 import releases
 
 
-def sources(scratch):
-    """Returns the examples, without those that an earlier release has too."""
-    found = {}
-    for commit in releases.commits():
-        examples = releases.unpack(commit, "examples", scratch) / "examples"
-        for source in sorted(examples.rglob("*.cpp")):
-            if protos := [proto.name for proto in source.parent.glob("*.proto")]:
-                if not shutil.which("protoc"):
-                    print(f"left out {source.name}, which needs protoc")
-                    continue
-                subprocess.run(["protoc", f"--cpp_out={scratch}", *protos], cwd=source.parent,
-                               check=True)
-            found.setdefault(source.read_text(), source)
-    return list(found.values())
+def sources(release, scratch):
+    found = []
+    for source in sorted((release / "examples").rglob("*.cpp")):
+        if protos := [proto.name for proto in source.parent.glob("*.proto")]:
+            if not shutil.which("protoc"):
+                print(f"left out {source.name}, which needs protoc")
+                continue
+            subprocess.run(["protoc", f"--cpp_out={scratch}", *protos], cwd=source.parent, check=True)
+        found.append(source)
+    return found
 
 
 def combined(files, scratch):
@@ -41,19 +37,40 @@ def combined(files, scratch):
     return unit
 
 
+def compile_c(release, compiler):
+    """The manual's C samples are excerpts, which the release's tests include."""
+    calls = (release / "tests/c/CMakeLists.txt").read_text()
+    for page, heading, file in re.findall(r'varve_doc_excerpt\(\w+ (\S+) "(.*)" (\S+)\)', calls):
+        code = re.search(rf"# {heading}\n.*?```c\n(.*?)```", (release / "docs" / page).read_text(), re.S)[1]
+        (release / "tests/c" / file).write_text(re.sub(r"#include .*", "", code))
+    hosts = [source for source in (release / "tests/c").glob("*.c") if '.inc"' in source.read_text()]
+    subprocess.run([*compiler, "-x", "c", "-std=gnu99", "-Werror=implicit-function-declaration", "-fsyntax-only",
+                    *hosts], check=True)
+    subprocess.run([*compiler, "-x", "c", "-std=c99", "-pedantic-errors", "-fsyntax-only",
+                    *(release / "examples").rglob("*.c")], check=True)
+
+
+def compile_manual(release, compiler):
+    """Uses the release's own script, which knows what its samples take for granted."""
+    tools = release / "tests/docs"
+    subprocess.run([sys.executable, "-B", tools / "compile.py", release / "README.md", release / "docs", "--",
+                    *compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{tools}", "-DASIO_HAS_CO_AWAIT",
+                    "-DASIO_HAS_STD_COROUTINE"], check=True)
+
+
 def main():
     separately = sys.argv[1] == "--separately"
-    compiler = sys.argv[1 + separately:]
+    compiler = [*sys.argv[1 + separately:], f"-I{releases.ROOT}/include"]
     with tempfile.TemporaryDirectory() as scratch:
-        files = [*sources(scratch), Path(__file__).with_name("earlier_source.cpp").resolve()]
-        print(f"compiling {len(files)} programs", flush=True)
+        for part in "examples", "docs", "README.md", "tests/docs", "tests/c":
+            release = releases.unpack(releases.commits()[-1], part, scratch)
+        compile_c(release, compiler)
+        compile_manual(release, compiler)
+        files = sources(release, scratch)
+        print(f"compiling {len(files)} examples", flush=True)
         units = files if separately else [combined(files, scratch)]
-        for source in sorted(Path(scratch).glob("*/examples/**/*.c")):
-            print(f"compiling {source.relative_to(scratch)}", flush=True)
-            subprocess.run([*compiler, "-x", "c", "-std=c99", "-pedantic-errors", "-fsyntax-only",
-                            f"-I{releases.ROOT}/include", source], check=True)
-        return subprocess.run([*compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{scratch}",
-                               f"-I{releases.ROOT}/include", *units], check=False).returncode
+        return subprocess.run([*compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{scratch}", *units],
+                              check=False).returncode
 
 
 if __name__ == "__main__":

@@ -132,5 +132,9 @@ class From_0_4(EncryptedUpgrade):
         self.check()
 
 
+class From_0_5(From_0_4):
+    """It has the same protocol level."""
+
+
 if __name__ == "__main__":
     unittest.main()
