@@ -44,6 +44,8 @@ void Node::restart() {
 Result<void> Node::open() {
   storage->clear_faults();
   slow = 1;
+  jobs = 0;
+  has_had_full_disk = false;
   disk_free_us = world.now;
   handle = std::make_shared<raft::Idle>();
   Options options = test::small_log();
@@ -160,6 +162,7 @@ void Node::run(std::function<void()> work, std::function<void()> done, bool asid
   const std::uint64_t end =
       std::min(begin + usual * slow, std::max(begin, world.healed_at()) + usual);
   if (!aside) disk_free_us = end;
+  ++jobs;
   world.at(begin + (end - begin) / 2, [this, which = life, work = std::move(work)] {
     if (which != life) return;
     world.aim_into_job(*this, 300, 3);
@@ -168,6 +171,7 @@ void Node::run(std::function<void()> work, std::function<void()> done, bool asid
   });
   world.at(end, [this, which = life, done = std::move(done)] {
     if (which != life) return;
+    --jobs;
     done();
     world.check(*this);
   });

@@ -37,6 +37,7 @@ struct Promises {
   std::map<std::uint64_t, std::uint64_t> entries{};
   std::uint64_t committed = 0;  // the last of them that it knew to be committed
   ReplicaPoint restart_point{};
+  std::uint64_t reader_generation = 0;  // of the names that it knew while its disk was idle
   std::optional<LastSeen> last_seen{};
   // With either, the disk may have another start and checkpoint than the replica shows.
   bool is_replacing = false;  // by a reset or an image

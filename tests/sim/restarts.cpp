@@ -99,6 +99,8 @@ void World::note_progress(Node& node) {
   if (replica.leads()) note_entry(node, replica.stored());
   if (replica.restart_point().index > node.promised.restart_point.index)
     node.promised.restart_point = replica.restart_point();
+  if (node.jobs == 0 && !node.has_had_full_disk)
+    node.promised.reader_generation = replica.readers().generation;
 }
 
 void Node::note_last_seen() {
@@ -139,6 +141,10 @@ void World::check_opened(const Node& node) const {
   };
   require(node, std::ranges::equal(listed, node.replica->readers().rows, is_same),
           "with a log that does not know the stored positions of its readers");
+  require(node,
+          !checks_promises(node) ||
+              node.replica->readers().generation >= node.promised.reader_generation,
+          "without a reader's name that was acknowledged before its disk became idle");
 }
 
 void World::check_restarted(Node& node) {

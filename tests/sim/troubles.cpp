@@ -72,6 +72,7 @@ void World::fault() {
       node.ahead_ms += random_.between(1, 3) * 100;
       return;
     default:  // its disk is full for a while
+      node.has_had_full_disk = true;
       node.storage->inject({.ops = {StorageOp::allocate},
                             .times = 1'000'000,
                             .error = std::make_error_code(std::errc::no_space_on_device)});

@@ -153,6 +153,8 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t life = 0;  // goes up whenever it dies
   std::uint64_t disk_free_us = 0;
   std::uint64_t slow = 1;
+  std::size_t jobs = 0;            // that wait for the disk or use it
+  bool has_had_full_disk = false;  // in this life, so a write may wait for its retry
   double drift = 1;
   std::uint64_t ahead_ms = 0;          // its clock has jumped by so much
   std::uint64_t id = 0;                // of its replica, also while it is down

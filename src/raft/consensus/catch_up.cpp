@@ -316,7 +316,7 @@ void CatchUp::note_stored(StoreJob& job) {
 void CatchUp::note_fetched(const std::vector<FetchedEntry>& entries) {
   PersistentState& state = *state_;
   for (const FetchedEntry& entry : entries) {
-    if (const auto table = readers_in(stored_form(entry))) state.readers.adopt(*table);
+    if (const auto table = readers_in(stored_form(entry))) state_.adopt_readers(*table);
     ++state.index;
     state.offset += entry.records;
     state.index_term = entry.epoch;

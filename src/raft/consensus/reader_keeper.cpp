@@ -16,12 +16,10 @@ bool ReaderKeeper::is_current() const noexcept {
   return engine_.leads() && context_.tail.committed() >= engine_.first_of_term();
 }
 
-// A restart reads the later tables again, but must protect a new name's records before that.
 void ReaderKeeper::on_committed(std::uint64_t index) {
   const ReaderTable* const table = context_.tail.readers_at(index);
   if (table == nullptr) return;
-  if (table->generation > stored().table.generation) context_.state.changed();
-  context_.state->readers.adopt(*table);
+  context_.state.adopt_readers(*table);
   context_.tail.drop_readers(index);
 }
 

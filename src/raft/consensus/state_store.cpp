@@ -17,6 +17,11 @@ void StateStore::vote_for(std::uint64_t id) noexcept {
   promised();
 }
 
+void StateStore::adopt_readers(const ReaderTable& table) {
+  if (table.generation > state_.readers.table.generation) changed();
+  state_.readers.adopt(table);
+}
+
 void StateStore::flush() {
   if (!keeper_.queue(state_)) return;
   const auto written = std::make_shared<StateKeeper::Written>();
@@ -69,7 +74,7 @@ void StateStore::reset_restart_point() noexcept {
 
 void StateStore::set_committed(const Tail& tail, std::uint64_t index, Configuration configuration) {
   const Tail::Entry& last = *tail.find(index);
-  if (const ReaderTable* table = tail.readers_at(index)) state_.readers.adopt(*table);
+  if (const ReaderTable* table = tail.readers_at(index)) adopt_readers(*table);
   state_.index = index;
   state_.index_term = last.term;
   state_.offset = last.end_offset;

@@ -39,6 +39,9 @@ class StateStore {
   bool is_durable() const noexcept { return keeper_.is_durable(); }
   void enter_term(std::uint64_t term) noexcept;
   void vote_for(std::uint64_t id) noexcept;
+  // Takes a committed table. A restart reads the later tables again, but must protect a new name's
+  // records before that, so a change of names is written at once.
+  void adopt_readers(const ReaderTable& table);
 
   // Starts a write if the state has changed.
   void flush();
