@@ -42,7 +42,8 @@ class Library(unittest.TestCase):
                  for page in ("python", "write-ahead-log", "raft-store")]
         programs = re.findall(r"```python\n(.*?)```", "".join(pages), re.S)
         with tempfile.TemporaryDirectory() as folder:
-            self.assertEqual([sorted(run_program(program, folder).splitlines()) for program in programs],
+            lines = [sorted(run_program(program, folder).splitlines()) for program in programs]
+            self.assertEqual(lines,
                              [["0 b'paid'", "1 b'packed'", "2 b'shipped'"], ["0 b'resize photo-1'"],
                               ["0 b'resize photo-1'", "1 b'resize photo-2'"], ["b'one'", "b'two'"],
                               ["[b'3.20', None]"], ["1"], ["b'7 node-2' 1 1"]])

@@ -1,4 +1,4 @@
-"""Compiles the last release's examples and its manual's samples, unedited, against today's headers.
+"""Compiles the last release's examples and manual, unedited, against today's headers.
 
 usage: examples.py [--separately] COMPILER [OPTION..]
 
@@ -23,7 +23,8 @@ def sources(release, scratch):
             if not shutil.which("protoc"):
                 print(f"left out {source.name}, which needs protoc")
                 continue
-            subprocess.run(["protoc", f"--cpp_out={scratch}", *protos], cwd=source.parent, check=True)
+            subprocess.run(["protoc", f"--cpp_out={scratch}", *protos], cwd=source.parent,
+                           check=True)
         found.append(source)
     return found
 
@@ -41,11 +42,12 @@ def compile_c(release, compiler):
     """The manual's C samples are excerpts, which the release's tests include."""
     calls = (release / "tests/c/CMakeLists.txt").read_text()
     for page, heading, file in re.findall(r'varve_doc_excerpt\(\w+ (\S+) "(.*)" (\S+)\)', calls):
-        code = re.search(rf"# {heading}\n.*?```c\n(.*?)```", (release / "docs" / page).read_text(), re.S)[1]
+        text = (release / "docs" / page).read_text()
+        code = re.search(rf"# {heading}\n.*?```c\n(.*?)```", text, re.S)[1]
         (release / "tests/c" / file).write_text(re.sub(r"#include .*", "", code))
-    hosts = [source for source in (release / "tests/c").glob("*.c") if '.inc"' in source.read_text()]
-    subprocess.run([*compiler, "-x", "c", "-std=gnu99", "-Werror=implicit-function-declaration", "-fsyntax-only",
-                    *hosts], check=True)
+    hosts = [one for one in (release / "tests/c").glob("*.c") if '.inc"' in one.read_text()]
+    subprocess.run([*compiler, "-x", "c", "-std=gnu99", "-Werror=implicit-function-declaration",
+                    "-fsyntax-only", *hosts], check=True)
     subprocess.run([*compiler, "-x", "c", "-std=c99", "-pedantic-errors", "-fsyntax-only",
                     *(release / "examples").rglob("*.c")], check=True)
 
@@ -53,9 +55,9 @@ def compile_c(release, compiler):
 def compile_manual(release, compiler):
     """Uses the release's own script, which knows what its samples take for granted."""
     tools = release / "tests/docs"
-    subprocess.run([sys.executable, "-B", tools / "compile.py", release / "README.md", release / "docs", "--",
-                    *compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{tools}", "-DASIO_HAS_CO_AWAIT",
-                    "-DASIO_HAS_STD_COROUTINE"], check=True)
+    subprocess.run([sys.executable, "-B", tools / "compile.py", release / "README.md",
+                    release / "docs", "--", *compiler, "-std=c++20", "-fsyntax-only", "-w",
+                    f"-I{tools}", "-DASIO_HAS_CO_AWAIT", "-DASIO_HAS_STD_COROUTINE"], check=True)
 
 
 def main():
@@ -69,8 +71,8 @@ def main():
         files = sources(release, scratch)
         print(f"compiling {len(files)} examples", flush=True)
         units = files if separately else [combined(files, scratch)]
-        return subprocess.run([*compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{scratch}", *units],
-                              check=False).returncode
+        return subprocess.run([*compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{scratch}",
+                               *units], check=False).returncode
 
 
 if __name__ == "__main__":
