@@ -294,9 +294,9 @@ class VARVE_EXPORT Log {
   // Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
   Result<Offset> roll();
 
-  // Replace Options::retention and Options::compaction until the log is closed. Retention::pin_age
-  // keeps the value that the log was opened with. A compaction pass that is running finishes with
-  // the old settings. Errors: Errc::invalid_argument (as for open), Errc::closed, Errc::read_only.
+  // Replace Options::retention and Options::compaction until the log is closed. A compaction pass
+  // that is running finishes with the old settings. Errors: Errc::invalid_argument (as for open),
+  // Errc::closed, Errc::read_only.
   Result<void> set_retention(const Retention& retention);
   Result<void> set_compaction(std::optional<Compaction> compaction);
 

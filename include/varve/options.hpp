@@ -57,9 +57,8 @@ struct Retention {
   // segment, this time after the log was opened again.
   std::chrono::milliseconds age{0};
 
-  // A pin (Log::pin) that was neither made nor moved for this long is ignored. Zero: pins never
-  // expire.
-  std::chrono::milliseconds pin_age = std::chrono::hours(24);
+  // Has no effect: a Pin lasts while it lives. For a pin that expires, see PinOptions.
+  std::chrono::milliseconds pin_age{0};
 
   // `age` counts from the greatest timestamp of a segment's records instead, unless that is
   // negative. So old records are removed within seconds of their append, and a timestamp in the

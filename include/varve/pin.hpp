@@ -16,9 +16,9 @@ inline constexpr std::size_t pin_name_bytes_max = 255;
 inline constexpr std::size_t named_pins_max = 4096;  // in one log
 
 // Log::pin(name, offset) stores a named pin. On return the pin and all records below it are durable;
-// this takes two syncs. Moving a pin needs no free disk space. Like a Pin it does not hold back
-// truncate_prefix() or compaction. Snapshots include it. In a replicated log it belongs to this
-// replica only. For a consumer's position, prefer Log::open_reader.
+// this takes two syncs. Moving a pin needs no free disk space. It protects what a Pin protects.
+// Snapshots include it. In a replicated log it belongs to this replica only; a named reader
+// (Log::open_reader) holds records on all replicas, and suits a consumer's position better.
 //
 // With Options::reader_pins, one read-only log at a time may use each name. It syncs no records: if
 // a crash or truncate_suffix removes some, the pin moves back. So does an offset that a Reader of
@@ -45,14 +45,15 @@ struct NamedPin {
 struct PinOptions {
   // Retention ignores the pin once it has not been moved for this long. It stays stored, and moving
   // it makes it effective again. Zero: never. nullopt: never for a new pin, unchanged for an
-  // existing one. Retention::pin_age does not apply to named pins.
+  // existing one.
   std::optional<std::chrono::milliseconds> expire_after{};
 };
 
-// Protects the records from an offset on against the log's Retention, until the Pin is destroyed or
-// was not moved for Retention::pin_age. It does not outlive the process, and does not hold back
-// truncate_prefix() or compaction. Records that it no longer protects are removed within a minute,
-// or when the next segment is sealed. Use it from one thread at a time. It may outlive its Log.
+// Protects the records from an offset on against the log's Retention, checkpoints and the removal
+// of tombstones, until the Pin is destroyed. It does not outlive the process, and does not hold back
+// truncate_prefix() or the removal of superseded records. Records that it no longer protects are
+// removed within a minute, or when the next segment is sealed. Use it from one thread at a time. It
+// may outlive its Log.
 class VARVE_EXPORT Pin {
  public:
   Pin(Pin&&) noexcept;  // what was moved from can be assigned to and destroyed, nothing else
@@ -62,8 +63,7 @@ class VARVE_EXPORT Pin {
   // The first offset that is kept.
   Offset offset() const noexcept;
 
-  // Gives up what is below `offset`, and counts the pin's age anew. Never goes back: an offset
-  // below offset() only does the latter.
+  // Releases the records below `offset`. An offset below offset() has no effect.
   void move_to(Offset offset) noexcept;
 
  private:

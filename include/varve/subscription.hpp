@@ -33,8 +33,7 @@ struct SubscribeOptions {
   // offsets repeat with a higher epoch.
   bool skip_lost = false;
 
-  // Keep Options::retention from what was not handed over yet, unless one call of the handler takes
-  // longer than Retention::pin_age (see Pin). Only for a log open for writing.
+  // Protects the records that were not delivered yet with a Pin. Only for a log open for writing.
   bool pin = false;
 };
 

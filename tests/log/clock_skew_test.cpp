@@ -178,13 +178,11 @@ TEST_CASE("clock skew: segments, pins and tombstones wait for the expiry time", 
     options.compaction = Compaction{.delete_retention = 24h};
   else
     options.retention.age = kind == "pin" ? 1h : 24h;
-  options.retention.pin_age = 24h;
   Log log = open_log(make_memory_storage(), options);
   REQUIRE(log.append({.key = bytes("deleted")}));
   REQUIRE(log.append({bytes("kept"), bytes("value")}));
   REQUIRE(log.roll());
-  std::optional<Pin> pin;
-  if (kind == "pin") pin.emplace(log.pin({0}).value());
+  if (kind == "pin") REQUIRE(log.pin("audit", {0}, {.expire_after = 24h}));
   const auto survives = [&] {
     if (options.compaction) REQUIRE(log.compact());
     REQUIRE(log.tick());

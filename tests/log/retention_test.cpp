@@ -177,7 +177,6 @@ TEST_CASE("segment age: one that is never reached", "[log][retention]") {
   Clocked world;
   world.options.segment_age = std::chrono::milliseconds::max();
   world.options.retention.age = std::chrono::milliseconds::max();
-  world.options.retention.pin_age = std::chrono::milliseconds::max();
   Log log = world.open();
   fill_segments(log, 3);
   const Pin pin = log.pin({0}).value();
@@ -186,11 +185,9 @@ TEST_CASE("segment age: one that is never reached", "[log][retention]") {
   CHECK(log.start_offset() == Offset{0});
 }
 
-TEST_CASE("retention: what is pinned stays until the pin moves, goes, or grows old",
-          "[log][retention]") {
+TEST_CASE("retention: what is pinned stays until the pin moves or goes", "[log][retention]") {
   Clocked world;
   world.options.retention.bytes = 1;
-  world.options.retention.pin_age = 1h;
   Log log = world.open();
   fill_segments(log, 6);
   const auto segments = log.segments();
@@ -206,25 +203,20 @@ TEST_CASE("retention: what is pinned stays until the pin moves, goes, or grows o
   REQUIRE(log.tick());
   CHECK(log.start_offset() == segments[3].offsets.begin);
 
-  SECTION("it goes") { pin.reset(); }
-  SECTION("it grows old") { world.clock->set(day_one + 3'600'000); }
+  pin.reset();
   REQUIRE(log.tick());
   CHECK(log.start_offset() == segments[5].offsets.begin);
 }
 
-TEST_CASE("retention: a pin that is moved does not grow old", "[log][retention]") {
+TEST_CASE("retention: a pin lasts while it lives", "[log][retention]") {
   Clocked world;
   world.options.retention.bytes = 1;
-  world.options.retention.pin_age = 1h;
   Log log = world.open();
   fill_segments(log, 4);
-  Pin pin = log.pin({0}).value();
-  for (int i = 1; i <= 5; ++i) {
-    world.clock->set(day_one + i * 3'000'000);
-    REQUIRE(log.tick());
-    CHECK(log.start_offset() == Offset{0});
-    pin.move_to({0});
-  }
+  const Pin pin = log.pin({0}).value();
+  world.clock->set(day_one + std::int64_t{1000} * 86'400'000);
+  REQUIRE(log.tick());
+  CHECK(log.start_offset() == Offset{0});
 }
 
 TEST_CASE("pin: only what is in the log can be pinned, and only by its writer",

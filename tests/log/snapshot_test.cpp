@@ -276,7 +276,6 @@ TEST_CASE("snapshot: however long it takes, retention keeps off", "[log][snapsho
   Options options = small_log();
   options.environment = clock;
   options.retention.bytes = 1;
-  options.retention.pin_age = std::chrono::hours(1);
   Log log = open_log(make_memory_storage(), options);
   append_numbered(log, 150);
   const auto values = read_values(log, {0});

@@ -320,31 +320,27 @@ TEST_CASE("subscribe: with a pin nothing is forgotten before it was handed over"
   CHECK(seen == log.end_offset().value);
 }
 
-TEST_CASE("subscribe: a pin does not grow old while its subscriber is at work, or asleep",
+TEST_CASE("subscribe: a pin holds exactly what was not delivered, however long that takes",
           "[log][subscribe]") {
+  const auto clock = std::make_shared<SettableEnvironment>();
   Options options = small_log();
+  options.environment = clock;
   options.retention.bytes = 1;
-  options.retention.pin_age = 1s;
   Log log = open_log(make_memory_storage(), options);
-  std::atomic<std::uint64_t> seen{0};
-  Subscription pinned = log.subscribe({0},
-                                      [&](const RecordView&) {
-                                        ++seen;
-                                        std::this_thread::sleep_for(20ms);
-                                        return true;
-                                      },
-                                      {.pin = true})
-                            .value();
-  std::this_thread::sleep_for(1300ms);
-  fill_segments(log, 6);  // some 80 records
-  const std::uint64_t end = log.end_offset().value;
-  while (pinned.active() && pinned.next_offset().value < end) {
-    REQUIRE(log.tick());
-    std::this_thread::sleep_for(1ms);
-  }
-  CHECK(pinned.status());
-  pinned.stop();
-  CHECK(seen == end);
+  fill_segments(log, 6);
+  const Offset slow = log.segments().at(2).offsets.begin;
+  std::atomic<bool> go_on{false};
+  const auto handler = [&](const RecordView& record) {
+    while (record.offset == slow && !go_on) std::this_thread::sleep_for(1ms);
+    return true;
+  };
+  const Subscription pinned = log.subscribe({0}, handler, {.pin = true}).value();
+  CHECK(pinned.catch_up(slow, 60s));
+  clock->set(std::int64_t{1000} * 86'400'000);
+  CHECK(log.tick());
+  CHECK(log.start_offset() == slow);
+  go_on = true;
+  CHECK(pinned.catch_up(log.end_offset(), 60s));
 }
 
 // A log of twenty records of which ten are durable, and a subscriber to what is.
@@ -461,9 +457,8 @@ TEST_CASE("subscribe: one that sleeps can be stopped, of a log to write or to re
   CHECK(subscription.status());
 }
 
-TEST_CASE("subscribe: an idle subscriber whose pin counts for ever sleeps", "[log][subscribe]") {
+TEST_CASE("subscribe: an idle subscriber with a pin sleeps", "[log][subscribe]") {
   Options options = small_log();
-  options.retention.pin_age = std::chrono::milliseconds::max();
   Log log = open_log(make_memory_storage(), options);
   const auto subscription =
       log.subscribe({0}, [](const RecordView&) { return true; }, {.pin = true});

@@ -136,7 +136,7 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   if (how.logger == nullptr) how.logger = core->options.logger.get();
   if (impl_->appender) {
     kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
-                                       /*ages=*/false);
+                                       /*is_snapshot=*/true);
     if (auto ready = impl_->prepare_snapshot(); !ready) {
       EventLog(how.logger, core->storage->describe())
           .write_error(events::snapshot_failed, ready.error(), to.describe());

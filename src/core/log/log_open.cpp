@@ -39,7 +39,6 @@ Result<void> check_times(const Options& options) {
   const std::pair<const char*, std::chrono::milliseconds> times[] = {
       {"segment_age", options.segment_age},
       {"retention.age", options.retention.age},
-      {"retention.pin_age", options.retention.pin_age},
       {"compaction.min_lag", compaction.min_lag},
       {"compaction.max_lag", compaction.max_lag},
       {"compaction.delete_retention", compaction.delete_retention},

@@ -44,8 +44,7 @@ inline HoldList structural_holds(const LogCore& core) {
 inline Result<HoldList> with_reader_holds(HoldList holds, const LogCore& core,
                                           const NamedPins& named, LogTime time,
                                           std::uint64_t enough = 0) {
-  if (auto pin = core.pins.lowest(core.policies.retention(), time.expiry_ms))
-    holds.push_back(*std::move(pin));
+  if (auto pin = core.pins.lowest()) holds.push_back(*std::move(pin));
   auto reader = core.replica_positions ? core.replica_positions->lowest() : std::nullopt;
   if (!core.replicated && limit(Deletion::retention, holds).offset >= enough) {
     VARVE_TRY_ASSIGN(reader, named.lowest(time, enough));

@@ -19,7 +19,7 @@ Offset Pin::offset() const noexcept {
 
 void Pin::move_to(Offset offset) noexcept {
   if (!impl_->here()) return;
-  impl_->core->pins.move(impl_->place, offset.value, impl_->now());
+  impl_->core->pins.move(impl_->place, offset.value);
 }
 
 }  // namespace varve::inline v0

@@ -5,7 +5,6 @@
 #include <memory>
 #include <utility>
 
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/state/log_core.hpp"
@@ -15,8 +14,8 @@ namespace varve::inline v0 {
 
 struct Pin::Impl {
   // The caller checks afterwards that the log still has the offset.
-  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset, bool ages = true)
-      : core(std::move(of)), place(core->pins.add({offset, now(), ages})) {
+  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset, bool is_snapshot = false)
+      : core(std::move(of)), place(core->pins.add({offset, is_snapshot})) {
     core->locks.await_deletion();
   }
   Impl(const Impl&) = delete;
@@ -28,10 +27,6 @@ struct Pin::Impl {
   // In a forked child the log does nothing any more, and somebody may have held the lock when it
   // was copied.
   bool here() const noexcept { return process == detail::process_generation(); }
-
-  std::int64_t now() const noexcept {
-    return detail::now_ms(core->options.environment.get(), detail::Precision::exact);
-  }
 
   std::shared_ptr<detail::LogCore> core;
   detail::Pins::Place place;

@@ -23,7 +23,6 @@ using std::chrono::steady_clock;
 namespace {
 constexpr std::chrono::microseconds linger_min{10};
 constexpr std::chrono::microseconds linger_max{20'000};
-constexpr std::uint64_t pin_interval = 1024;  // records between two moves of the pin
 
 // Calls a handler for what is at `offset`, and turns its exception into an error.
 template <class T, class Call>
@@ -59,9 +58,7 @@ Subscription::Impl::Impl(std::shared_ptr<LogCore> of, Reader from, RecordHandler
       reader_(std::move(from)),
       handler_(std::move(to)),
       options_(how),
-      pin_(std::move(kept)),
-      renew_every_(std::clamp<milliseconds>(core_->options.retention.pin_age / 2, milliseconds(1),
-                                            std::chrono::hours(1))) {}
+      pin_(std::move(kept)) {}
 
 Subscription::Impl::~Impl() { stop(); }
 
@@ -86,6 +83,7 @@ Result<void> Subscription::Impl::status() const {
 
 // Runs for every record, so it has no fence and can miss a waiter that arrives at this moment.
 void Subscription::Impl::advance_to(std::uint64_t offset) noexcept {
+  if (pin_) pin_->move_to({offset});
   next.store(offset, std::memory_order_release);
   if (offset < awaited_.load(std::memory_order_relaxed)) [[likely]]
     return;
@@ -172,7 +170,6 @@ Result<void> Subscription::Impl::restore_if_behind() {
       VARVE_TRY(call_guarded<void>(offset, [&] { return restore_(*checkpoint); }));
       advance_to(offset.value);
       reader_.seek(offset);
-      if (pin_) move_pin();
     }
   }
   restore_due_ = false;
@@ -207,7 +204,6 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
       VARVE_TRY_ASSIGN(const bool more, call_handler());
       advance_to(reader_.record().offset.value + 1);
       if (!more) return Step::end;
-      if (pin_) move_pin_if_due();
     }
     if (stopping_) return Step::end;
     if (next.load() != before) delivered_ = true;
@@ -218,17 +214,6 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
     }
     VARVE_TRY(meet(status.error()));
   }
-}
-
-// Gives up what was handed over, now and then, and soon enough for the pin to count on.
-void Subscription::Impl::move_pin_if_due() noexcept {
-  const bool far = next.load(std::memory_order_relaxed) >= pin_->offset().value + pin_interval;
-  if (far || steady_clock::now() - renewed_ >= renew_every_) move_pin();
-}
-
-void Subscription::Impl::move_pin() noexcept {
-  pin_->move_to({next.load(std::memory_order_relaxed)});
-  renewed_ = steady_clock::now();
 }
 
 // Passes over what is lost, if that is wanted. A process that lacks descriptors or memory may have
@@ -246,7 +231,6 @@ Result<void> Subscription::Impl::meet(const Error& error) {
                           error == Errc::offset_out_of_range &&
                           next.load() >= core_->marks.start.load(std::memory_order_acquire);
   if ((is_transient(error) || taken_back) && !core_->closed.load()) {
-    if (pin_) move_pin();
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     reader_.seek({next.load()});
     return {};
@@ -266,17 +250,14 @@ Result<void> Subscription::Impl::meet(const Error& error) {
 }
 
 Result<Subscription::Impl::Step> Subscription::Impl::wait() {
-  if (pin_) move_pin();
   const auto linger = std::clamp(options_.linger, linger_min, linger_max);
   if (std::exchange(delivered_, false) && dense_ && !core_->closed.load()) {
     std::this_thread::sleep_for(linger);
     return Step::go_on;
   }
   const auto begin = steady_clock::now();
-  Deadline deadline;
-  if (pin_ && core_->options.retention.pin_age.count() > 0) deadline = renewed_ + renew_every_;
   if (auto seen = wait_readable(*core_, reader_.next_offset().value, options_.visible,
-                                cursor().truncations_seen(), deadline, &stopping_);
+                                cursor().truncations_seen(), std::nullopt, &stopping_);
       !seen.has_value())
     VARVE_TRY(meet(seen.error()));
   dense_ = steady_clock::now() - begin < linger;

@@ -64,8 +64,6 @@ struct Subscription::Impl {
   Result<void> restore_if_behind();
   bool can_resume_replay(const Error& error);
   const Reader::Impl& cursor() const noexcept { return *reader_.impl_; }
-  void move_pin_if_due() noexcept;
-  void move_pin() noexcept;
 
   std::shared_ptr<detail::LogCore> core_;
   Reader reader_;
@@ -75,8 +73,6 @@ struct Subscription::Impl {
   std::optional<detail::CheckpointMeta> tried_{};  // by the last restore
   SubscribeOptions options_;
   std::optional<Pin> pin_;
-  const std::chrono::milliseconds renew_every_;  // before it counts no more
-  std::chrono::steady_clock::time_point renewed_ = std::chrono::steady_clock::now();
   bool delivered_ = false;  // since the last wait
   bool dense_ = false;      // the last sleep ended within SubscribeOptions::linger
   std::atomic<bool> stopping_{false};

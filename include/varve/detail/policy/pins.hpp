@@ -1,4 +1,4 @@
-// Pins: what retention must leave alone, and since when.
+// Pins: the offsets from which Pins, subscriptions and snapshots need the records.
 #pragma once
 
 #include <algorithm>
@@ -8,8 +8,6 @@
 #include <optional>
 
 #include "varve/detail/base/holds.hpp"
-#include "varve/detail/policy/retention.hpp"
-#include "varve/options.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -17,8 +15,7 @@ class Pins {
  public:
   struct One {
     std::uint64_t offset = 0;
-    std::int64_t moved_ms = 0;  // when it was made or moved last
-    bool ages = true;           // Retention::pin_age ends it
+    bool is_snapshot = false;
   };
   using Place = std::list<One>::iterator;
 
@@ -31,10 +28,9 @@ class Pins {
     const std::lock_guard lock(mutex_);
     pins_.erase(place);
   }
-  void move(Place place, std::uint64_t offset, std::int64_t now_ms) noexcept {
+  void move(Place place, std::uint64_t offset) noexcept {
     const std::lock_guard lock(mutex_);
     place->offset = std::max(place->offset, offset);
-    place->moved_ms = now_ms;
   }
   std::uint64_t offset(Place place) const noexcept {
     const std::lock_guard lock(mutex_);
@@ -47,13 +43,12 @@ class Pins {
     for (One& one : pins_) one.offset = std::min(one.offset, end);
   }
 
-  // The lowest pin that is not older than it may be.
-  std::optional<Hold> lowest(const Retention& retention, std::int64_t now_ms) const noexcept {
+  // A change that waits for running snapshots leaves out their pins, which end a little later.
+  std::optional<Hold> lowest(bool with_snapshots = true) const noexcept {
     const std::lock_guard lock(mutex_);
     std::optional<Hold> found;
     for (const One& one : pins_) {
-      const bool ages = one.ages && retention.pin_age > retention.pin_age.zero();
-      if (ages && age_at(now_ms, one.moved_ms) >= retention.pin_age) continue;
+      if (one.is_snapshot && !with_snapshots) continue;
       if (!found || one.offset < found->offset) found = Hold{HoldKind::pin, one.offset};
     }
     return found;

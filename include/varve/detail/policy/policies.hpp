@@ -43,10 +43,8 @@ class Policies {
   bool compacts() const noexcept { return compacts_.load(std::memory_order_relaxed); }
   std::chrono::milliseconds roll_age() const noexcept { return roll_age_.load(); }
 
-  // Keeps pin_age: sleeping subscriptions have already scheduled the renewal of their pins.
-  void set_retention(Retention retention) {
+  void set_retention(const Retention& retention) {
     const std::lock_guard lock(mutex_);
-    retention.pin_age = retention_.pin_age;
     retention_ = retention;
     update_derived();
   }
