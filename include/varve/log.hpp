@@ -245,8 +245,8 @@ class VARVE_EXPORT Log {
   //
   // Records that a pin protects or replication still needs are removed later in the background.
   // From now on nothing removes or compacts the records from `offset` on, and truncate_suffix()
-  // cannot go below it. If `offset` is above end_offset(), the log continues there as after
-  // skip_to(): it drops all records, pinned ones too, and logs the warning `checkpoint_beyond_end`.
+  // cannot go below it. If `offset` is above end_offset(), the log drops all records and
+  // continues there.
   //
   // Each replica of a replicated log stores checkpoints of its own, at any offsets up to its
   // high_watermark(). A replica that lacks removed records receives the checkpoint instead.
@@ -254,9 +254,9 @@ class VARVE_EXPORT Log {
   // Errors that leave the log unchanged: those of `save`, Errc::offset_out_of_range (`offset` is
   // below start_offset() or above a replica's high_watermark(), or truncate_suffix() went below it
   // meanwhile), Errc::invalid_argument (the log is compacted beyond `offset`, its replicator does
-  // not support checkpoints, or `offset` is above the end and `keep_from` asks for existing
-  // records), Errc::no_space, Errc::closed, Errc::read_only. After
-  // Errc::failed or an I/O error, reopen the log to see the outcome.
+  // not support checkpoints, or `offset` is above the end while a pin, a named reader or
+  // `keep_from` needs a record), Errc::no_space, Errc::closed, Errc::read_only. After Errc::failed
+  // or an I/O error, reopen the log to see the outcome.
   Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
                                     const CheckpointOptions& options = {});
   Result<CheckpointInfo> checkpoint(Offset offset, Bytes state,

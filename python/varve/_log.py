@@ -290,7 +290,7 @@ class Log:
         """Atomically stores the state after all records below `offset`, and removes those records.
 
         Pinned records and those from `keep_from` on stay. If `offset` is above the end, the log
-        drops all records and continues there.
+        drops all records and continues there, or raises Code.INVALID_ARGUMENT if any must stay.
         """
         kept = _native.KEEP_NONE if keep_from is None else integer("keep_from", keep_from)
         whole = _arguments.encoded(state)  # refuses None, which would store an empty state

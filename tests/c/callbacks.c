@@ -146,8 +146,8 @@ static void a_subscription_restores_the_checkpoint_first(void) {
 
 static void note(void* found, int level, const char* name, const varve_header* fields,
                  size_t count) {
-  CHECK(level >= VARVE_LEVEL_WARN && equals(fields->name, "log"));
-  if (strcmp(name, "checkpoint_beyond_end") != 0) return;
+  CHECK(level >= VARVE_LEVEL_INFO && equals(fields->name, "log"));
+  if (strcmp(name, "checkpoint_stored") != 0) return;
   for (size_t i = 0; i < count; ++i) *(int*)found += equals(fields[i].value, "77");
 }
 
@@ -157,13 +157,14 @@ static void a_logger_receives_the_events_of_its_level(void) {
   int found = 0;
   OK(varve_options_new(&options));
   REFUSED(varve_options_set_logger(options, 4, note, NULL), "level");
-  OK(varve_options_set_logger(options, VARVE_LEVEL_WARN, note, &found));
-  OK(varve_open_with("log", NULL, options, &log));
+  for (int level = VARVE_LEVEL_WARN; level >= VARVE_LEVEL_INFO; --level) {
+    OK(varve_options_set_logger(options, level, note, &found));
+    OK(varve_open_with("log", NULL, options, &log));
+    OK(varve_checkpoint_set(log, 77, VARVE_KEEP_NONE, bytes("")));
+    OK(varve_close(log));
+    CHECK(found == (level == VARVE_LEVEL_INFO));
+  }
   varve_options_free(options);
-  append(log, "a", VARVE_ACK_OS);
-  OK(varve_checkpoint_set(log, 77, VARVE_KEEP_NONE, bytes("")));
-  OK(varve_close(log));
-  CHECK(found == 1);
 }
 
 static void thread_started(void* context, const char* name) {

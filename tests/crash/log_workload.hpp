@@ -119,10 +119,14 @@ class LogWorkload {
   void change_pin() {
     const std::string name = "pin" + std::to_string(random_.below(3));
     if (random_.one_in(3)) return expect(model_.pins.unpin(log_, name), "unpin");
-    const Offset offset = std::max(log_.start_offset(), log_.end_offset() - random_.below(12));
+    set_pin(name, std::max(log_.start_offset(), log_.end_offset() - random_.below(12)));
+  }
+
+  bool set_pin(const std::string& name, Offset offset) {
     const auto pinned = model_.pins.pin(log_, name, offset);
     if (pinned) model_.records.durable_below(offset);
     expect(pinned, "pin");
+    return pinned.has_value();
   }
 
   // Reads a few records and commits them, mostly forwards.
@@ -171,11 +175,39 @@ class LogWorkload {
     const Offset lowest = std::min(end, std::max(log_.start_offset(), model_.compacted_below));
     const Offset offset =
         random_.one_in(5) ? end + random_.between(1, 50) : lowest + random_.below(end - lowest + 1);
+    const bool skips = offset > end && !model_.checkpoints.offset() && random_.one_in(2);
+    if (offset > end && !skips && !move_pins_to_end()) return;
     if (offset > end) model_.reader.allow_start(offset);
-    if (offset > end && !model_.checkpoints.offset() && random_.one_in(2)) return skip_to(offset);
+    if (skips) return skip_to(offset);
     const Offset trim{offset.value - (offset <= end ? random_.below(offset.value + 1) / 8 : 0)};
     const Offset pinned{pinned_from().value_or(trim.value)};
     store_checkpoint(offset, trim, offset > end ? offset : std::min(trim, pinned));
+  }
+
+  // Until then, each pin that holds a record must stop a checkpoint beyond the end.
+  bool move_pins_to_end() {
+    const Offset end = log_.end_offset();
+    const auto pins = log_.pins();
+    expect(pins, "pins");
+    if (!pins) return false;
+    for (const NamedPin& pin : *pins) {
+      if (std::max(pin.offset, log_.start_offset()) < end && log_.checkpoint(end + 1, bytes("")))
+        findings_.report("checkpoint", "it has dropped the records of " + pin.name);
+      if (!(pin.name == ReaderJournal::name ? commit_end() : set_pin(pin.name, end))) return false;
+    }
+    return true;
+  }
+
+  bool commit_end() {
+    reader_.reset();
+    auto reader = model_.reader.open(log_, Ack::disk);
+    expect(reader, "open_reader");
+    if (!reader) return false;
+    reader->seek(log_.end_offset());
+    const auto committed = model_.reader.commit(*reader, log_.end_offset(), Ack::disk);
+    if (committed) released_ = log_.end_offset().value;
+    expect(committed, "commit");
+    return committed.has_value();
   }
 
   // The log must then start at `start` or later.

@@ -50,6 +50,12 @@ TEST_CASE("holds: each kind stops the deletions that it should", "[holds]") {
     REQUIRE(log.checkpoint(end, bytes("later")));
     CHECK(log.start_offset() == (is_checkpoint ? end : Offset{0}));
   }
+  SECTION("a checkpoint beyond the end") {
+    const auto stored = log.checkpoint(end + 1, bytes("later"));
+    CHECK((is_checkpoint ||
+           fails_with(stored, Errc::invalid_argument, {"holds those from offset 0"})));
+    CHECK(log.start_offset() == (is_checkpoint ? end + 1 : Offset{0}));
+  }
   SECTION("truncate_prefix") {
     CHECK(log.truncate_prefix(end).has_value() == !is_checkpoint);
     CHECK(log.start_offset() == (is_checkpoint ? Offset{0} : end));
@@ -57,6 +63,34 @@ TEST_CASE("holds: each kind stops the deletions that it should", "[holds]") {
   SECTION("compaction") {
     CHECK(log.compact().value().records_removed == (is_checkpoint ? 0 : end.value - 1));
   }
+}
+
+TEST_CASE("holds: a checkpoint beyond the end waits for a reader of another process", "[holds]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, {.reader_pins = true});
+  REQUIRE(append_text(log, "order", {}));
+  Log outside = open_log(storage, read_only());
+  Reader reader = outside.open_reader("outbox").value();
+  CHECK(fails_with(log.checkpoint({2}, bytes("state")), Errc::invalid_argument, {"'outbox'"}));
+  CHECK_FALSE(log.last_checkpoint().value());
+  REQUIRE(reader.advance());
+  REQUIRE(reader.commit());
+  const Pin at_end = log.pin({1}).value();
+  CHECK(log.checkpoint({2}, bytes("state")));
+}
+
+TEST_CASE("holds: a checkpoint beyond the end waits for a snapshot", "[holds]") {
+  Log log = open_log(make_memory_storage());
+  REQUIRE(append_text(log, "order"));
+  FaultyStorage to(make_memory_storage());
+  std::future<Result<CheckpointInfo>> stored;
+  to.on_call([&](StorageOp, std::string_view) {
+    if (stored.valid()) return;
+    stored = std::async(std::launch::async, [&] { return log.checkpoint({2}, bytes("state")); });
+    stored.wait_for(std::chrono::milliseconds(50));
+  });
+  CHECK(log.snapshot(to));
+  CHECK(stored.get());
 }
 
 TEST_CASE("holds: a full log names what holds its records", "[holds]") {

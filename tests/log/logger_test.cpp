@@ -118,18 +118,12 @@ struct Logged {
   Log open() const { return open_log(storage, options); }
 };
 
-TEST_CASE("logger: a checkpoint beyond the end warns of what it drops", "[log][logger]") {
+TEST_CASE("logger: a checkpoint beyond the end reports what it drops", "[log][logger]") {
   const Logged world;
   Log log = world.open();
   REQUIRE(log.append(std::vector<Record>(10)));
-  REQUIRE(log.checkpoint({2}, bytes("state")));
-  REQUIRE(log.pin("outbox", {7}));
   REQUIRE(log.checkpoint({20}, bytes("state")));
-  const Heard heard = world.logger->only("checkpoint_beyond_end");
-  CHECK(heard.level == LogLevel::warn);
-  CHECK(heard.numbers ==
-        std::map<std::string, std::int64_t>{
-            {"offset", 20}, {"begin_offset", 2}, {"end_offset", 10}, {"pinned_records", 3}});
+  CHECK(world.logger->only("records_forgotten").numbers.at("start_offset") == 20);
 }
 
 TEST_CASE("logger: a replay whose handler throws is reported", "[log][logger]") {

@@ -52,6 +52,11 @@ struct ExpectedLog {
     start_min = start_max = durable = offset;
   }
 
+  bool pins_a_record(std::uint64_t start) const {
+    return std::ranges::any_of(pins,
+                               [&](const auto& pin) { return std::max(pin.second, start) < end; });
+  }
+
   // After a change of the checkpoint or of a pin.
   void allow_trim() {
     if (!checkpoint) return;

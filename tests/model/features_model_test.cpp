@@ -238,8 +238,9 @@ class Run {
       how.keep_from = Offset{random().below(expected_.end)};
     const std::string state = random().text(random().one_in(20) ? 70'000 : random().below(100));
     CAPTURE(offset, expected_.end);
+    const bool is_pinned = expected_.pins_a_record(log_->start_offset().value);
     const auto stored = log_->checkpoint({offset}, bytes(state), how);
-    if (offset > expected_.end && how.keep_from) {
+    if (offset > expected_.end && (how.keep_from || is_pinned)) {
       REQUIRE_FALSE(stored);
       return;
     }

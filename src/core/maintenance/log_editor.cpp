@@ -34,6 +34,23 @@ Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
   return {};
 }
 
+// A checkpoint beyond the end drops all records, so it cannot wait for pins as others do.
+Result<void> check_nothing_pinned(LogCore& core, const NamedPins& pins, Offset checkpoint) {
+  const std::uint64_t end = core.marks.end.load();
+  if (core.marks.start.load() == end) return {};
+  auto hold = core.pins.lowest(/*with_snapshots=*/false);
+  if (!hold || hold->offset >= end) {
+    VARVE_TRY_ASSIGN(hold, pins.lowest(core.clock.read(), end));
+  }
+  if (!hold || hold->offset >= end) return {};
+  return Error(Errc::invalid_argument,
+               "cannot store a checkpoint at offset " + std::to_string(checkpoint.value) +
+                   ": the log ends at " + std::to_string(end) +
+                   ", and a checkpoint beyond the end drops all records, but " +
+                   holder_name(*hold) + " holds those from offset " + std::to_string(hold->offset) +
+                   "; choose an offset up to the end, or remove that reader or pin first");
+}
+
 // Returns what stays of the segment that contains `new_end`: nothing if there is no such segment, or
 // if no record stays.
 Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paused,
@@ -123,13 +140,17 @@ Result<bool> LogEditor::restart_at(Offset new_start,
                                    const std::optional<CheckpointMeta>& checkpoint,
                                    const PrefixTrimmer::Check& check) {
   if (core.replicated || new_start.value <= core.marks.end.load()) return false;
-  const auto holds = with_pin_holds({}, core, pins, core.clock.read());
-  const std::uint64_t pinned = holds ? limit(Deletion::checkpoint, *holds).offset : 0;
   std::optional<Changes> changes;
   const auto restart = [&](Appender::Pause& pause, const MutexLock& /*lock*/) -> Result<void> {
+    versions.locks.change.assume_held();
     VARVE_TRY(check());
     if (new_start.value <= pause.end().end.next_offset) return {};
-    if (checkpoint) VARVE_TRY(check_checkpoint_keeps(core, new_start, {checkpoint->trim_offset}));
+    const StructureLocks::Deleting deleting(versions.locks);
+    VARVE_TRY_ASSIGN(const TrimPass pass, pins.begin_trim());
+    if (checkpoint) {
+      VARVE_TRY(check_checkpoint_keeps(core, new_start, {checkpoint->trim_offset}));
+      VARVE_TRY(check_nothing_pinned(core, pins, new_start));
+    }
     const auto version = versions.current();
     const VersionEdit edit = restart_edit(*version, pause.end(), new_start.value, checkpoint);
     VARVE_TRY_ASSIGN(changes, pause.commit(edit));
@@ -138,10 +159,6 @@ Result<bool> LogEditor::restart_at(Offset new_start,
   };
   VARVE_TRY(change_end(restart));
   if (!changes) return false;
-  if (checkpoint)
-    core.events.write(events::checkpoint_beyond_end, new_start, changes->old_start,
-                      changes->old_end,
-                      changes->old_end - std::clamp(pinned, changes->old_start, changes->old_end));
   core.events.write(events::records_forgotten, checkpoint ? "checkpoint" : "skip_to",
                     changes->old_start, new_start, std::uint64_t{changes->removed.size()});
   sealer.report(*changes);

@@ -30,7 +30,6 @@ constexpr EventInfo all_events[] = {
     info(all::replica_rewritten),
     info(all::records_skipped),
     info(all::checkpoint_stored),
-    info(all::checkpoint_beyond_end),
     info(all::checkpoint_received),
     info(all::checkpoint_damaged),
     info(all::subscription_failed),

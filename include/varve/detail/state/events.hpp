@@ -74,10 +74,6 @@ inline constexpr auto records_skipped =
 inline constexpr auto checkpoint_stored =
     event("checkpoint_stored", LogLevel::info, "a checkpoint is complete and durable", "offset",
           "bytes", "took_seconds");
-inline constexpr auto checkpoint_beyond_end =
-    event("checkpoint_beyond_end", LogLevel::warn,
-          "a checkpoint above the end offset dropped all records, pinned ones too", "offset",
-          "begin_offset", "end_offset", "pinned_records");
 inline constexpr auto checkpoint_received =
     event("checkpoint_received", LogLevel::info, "a replica installed another replica's checkpoint",
           "offset", "bytes");

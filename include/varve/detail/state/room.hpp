@@ -21,6 +21,14 @@
 
 namespace varve::inline v0::detail {
 
+// How an error message names a hold of the core.
+inline std::string holder_name(const Hold& hold) {
+  if (hold.kind == HoldKind::checkpoint) return "the checkpoint";
+  if (hold.kind == HoldKind::replication) return "replication";
+  if (hold.owner.empty()) return "a Pin, subscription or snapshot";
+  return (hold.kind == HoldKind::pin ? "the pin '" : "the reader or pin '") + hold.owner + "'";
+}
+
 // Thread-safe. Only a change of the segment list can fill or free the log, so an
 // append checks one flag.
 class Room {
@@ -102,7 +110,7 @@ class Room {
     std::string text = "Options::log_bytes_max is " + std::to_string(bytes_max_);
     const std::lock_guard lock(holder_mutex_);
     if (const auto& hold = retention_holder_ ? retention_holder_ : checkpoint_holder_)
-      text += ", and " + name_of(*hold) + " holds the records from offset " +
+      text += ", and " + holder_name(*hold) + " holds the records from offset " +
               std::to_string(hold->offset);
     return {Errc::full, text +
                             "; let the readers commit, move the pins that hold back retention, "
@@ -125,13 +133,6 @@ class Room {
   WatchedEvent& changed() noexcept { return changed_; }
 
  private:
-  static std::string name_of(const Hold& hold) {
-    if (hold.kind == HoldKind::checkpoint) return "the checkpoint";
-    if (hold.kind == HoldKind::replication) return "replication";
-    if (hold.owner.empty()) return "a Pin, subscription or snapshot";
-    return (hold.kind == HoldKind::pin ? "the pin '" : "the reader or pin '") + hold.owner + "'";
-  }
-
   void set(std::atomic<bool>& flag, bool full) noexcept {
     if (flag.load(std::memory_order_relaxed) == full) return;
     flag.store(full);
