@@ -324,8 +324,8 @@ class VARVE_EXPORT Log {
   Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options = {});
 
   // Durably removes the named pin. Succeeds if there is none. Errors: Errc::failed, Errc::closed,
-  // Errc::read_only (also with Options::reader_pins, if the writer has set this pin). Unlike
-  // remove_reader(), it also removes the position of an open named reader, until its next commit.
+  // Errc::read_only (also with Options::reader_pins, if the writer has set this pin),
+  // Errc::locked (it is the position of an open named reader).
   Result<void> unpin(std::string_view name);
 
   // Return one named pin (nullopt if there is none), or all of them sorted by name. A read-only log

@@ -278,7 +278,7 @@ class Log:
     def unpin(self, name: str) -> None:
         """Durably removes the pin, if there is one.
 
-        Unlike remove_reader, it also removes the position of an open reader, until its next commit.
+        Raises Code.LOCKED if it is the position of an open reader.
         """
         lib.varve_pin_remove(self._log, _arguments.text(name))
 

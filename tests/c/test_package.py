@@ -284,6 +284,12 @@ class Package(Case):
             self.assertRaises(RuntimeWarning, log.append_batch, {"refused": "v"})
         self.assertEqual(values(log), [b"k", b"a", b"b"])
 
+    def test_unpin_keeps_the_position_of_an_open_reader(self):
+        log = self.open()
+        with log.open_reader("worker"), self.fails(Code.LOCKED):
+            log.unpin("worker")
+        self.assertEqual(list(log.pins()), ["worker"])
+
     def test_a_module_transforms_the_data_or_names_its_option(self):
         value = b"secret" * 1000
         for module, settings in [("compress", {"compression": "zstd"}),

@@ -101,12 +101,28 @@ TEST_CASE("named reader: refuses bad names, offsets and logs", "[log][named_read
   CHECK(fails_with(log.open_reader("c"), Errc::closed));
 }
 
-TEST_CASE("named reader: a commit restores a position that unpin has removed",
+TEST_CASE("named reader: unpin keeps the position of an open reader", "[log][named_reader]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, consumed());
+  Log outside = open_log(storage, read_only());
+  {
+    const Reader reader = log.open_reader("a").value();
+    CHECK(fails_with(log.unpin("a"), Errc::locked, {"'a' is in use"}));
+    CHECK(fails_with(outside.unpin("a"), Errc::locked));
+    CHECK(log.pins().value().size() == 1);
+  }
+  REQUIRE(log.unpin("a"));
+  CHECK(log.pins().value().empty());
+}
+
+TEST_CASE("named reader: a commit restores a position whose file was deleted",
           "[log][named_reader]") {
-  Log log = open_log(make_memory_storage(), consumed());
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, consumed());
   REQUIRE(append_text(log, "job", {}));
   Reader reader = log.open_reader("a").value();
-  REQUIRE(log.unpin("a"));
+  for (const FileEntry& file : storage->list().value())
+    if (file.name.ends_with(".pin")) REQUIRE(storage->remove(file.name));
   REQUIRE(log.pins().value().empty());
   REQUIRE(reader.advance());
   REQUIRE(reader.commit({1}));

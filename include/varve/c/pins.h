@@ -31,9 +31,8 @@ int varve_pin_set(varve_log* log, const char* name, uint64_t offset, int64_t exp
 /* Sets *offset to the pin's, or returns VARVE_NOT_FOUND and leaves *offset unchanged. */
 int varve_pin_get(const varve_log* log, const char* name, uint64_t* offset);
 
-/* Durably removes the pin. Succeeds if there is none. Errors: FAILED, READ_ONLY. Unlike
- * varve_log_remove_reader, it also removes the position of an open named reader, until its next
- * commit. */
+/* Durably removes the pin. Succeeds if there is none. Errors: FAILED, READ_ONLY, LOCKED (it is
+ * the position of an open named reader). */
 int varve_pin_remove(varve_log* log, const char* name);
 
 /* `pin` is valid until the visitor returns. The visitor may use the log. It must not call longjmp. */

@@ -1,4 +1,5 @@
 // Log: named pins.
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -31,6 +32,10 @@ Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions
 
 Result<void> Log::unpin(std::string_view name) {
   VARVE_TRY(impl_->check_open());
+  std::unique_ptr<StorageLock> unused;
+  if (!impl_->core->replicated) {  // a replica's readers are not among its pins
+    VARVE_TRY_ASSIGN(unused, impl_->core->storage->lock_reader(name));
+  }
   if (impl_->editor) return impl_->report_failure(impl_->editor->pins.remove(name));
   const std::lock_guard one_at_a_time(impl_->control);
   return detail::unpin_as_reader(*impl_->core, name);
