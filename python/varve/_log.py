@@ -1,7 +1,6 @@
 """Log: a durable sequence of records in a directory."""
 
 import time
-import warnings
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from ctypes import c_uint64
@@ -19,7 +18,6 @@ from ._reader import Reader
 from ._records import Batch, Checkpoint, Headers, Pin, Record, to_batch
 
 Ack = Literal["disk", "os"]
-_FOR_A_MAPPING = "pass [varve.Record(value, key) for key, value in mapping.items()]"
 
 
 class Log:
@@ -121,11 +119,8 @@ class Log:
         after Code.FULL or Code.NO_SPACE (the log or the disk stayed full for `timeout` seconds;
         None has no limit).
 
-        Of a mapping it appends only the keys, as values, and warns if that drops anything.
+        A mapping raises TypeError.
         """
-        if isinstance(records, Mapping) and any(value is not None for value in records.values()):
-            warnings.warn("append_batch stores a mapping's keys as values and drops its values; "
-                          + _FOR_A_MAPPING, RuntimeWarning, stacklevel=2)
         options = _arguments.append_options(ack, expected_end, expected_epoch)
         batch, first = to_batch(records), c_uint64()
         deadline = _arguments.Deadline(timeout)
@@ -156,8 +151,6 @@ class Log:
         It always waits while async_bytes_max is reached. A cancelled append may be stored.
         A mapping raises TypeError.
         """
-        if isinstance(records, Mapping):
-            raise TypeError("append_batch_async would drop a mapping's values; " + _FOR_A_MAPPING)
         options = _arguments.append_options(ack, expected_end, expected_epoch)
         batch = to_batch(records)
         first = await _loop.completions().append(self._log, batch, options, timeout)

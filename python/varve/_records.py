@@ -73,5 +73,8 @@ def _to_native(record: Record | StoredRecord | Data) -> _native.Record:
 def to_batch(records: Batch) -> "Array[_native.Record]":
     if isinstance(records, (str, bytes, bytearray, memoryview)):
         raise TypeError("append_batch takes a list of records; use append for one value")
+    if isinstance(records, Mapping):
+        raise TypeError("a batch cannot be a mapping, whose values would be dropped; pass "
+                        "[varve.Record(value, key) for key, value in mapping.items()]")
     converted = [_to_native(record) for record in records]
     return (_native.Record * len(converted))(*converted)

@@ -9,7 +9,6 @@ import inspect
 import os
 import re
 import unittest
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -273,16 +272,11 @@ class Package(Case):
             log.append(bytes(20000))
         self.assertEqual((values(log), log.pins()), ([b"a"], {}))
 
-    def test_a_mapping_appends_its_keys_and_warns_of_dropped_values(self):
+    def test_a_mapping_is_refused_as_a_batch(self):
         log = self.open()
-        with self.assertWarnsRegex(RuntimeWarning, "varve.Record") as caught:
-            log.append_batch({"k": "v"})
-        self.assertEqual(caught.filename, __file__)
-        with warnings.catch_warnings():
-            warnings.simplefilter("error")
-            log.append_batch(dict.fromkeys(["a", "b", "a"]))
-            self.assertRaises(RuntimeWarning, log.append_batch, {"refused": "v"})
-        self.assertEqual(values(log), [b"k", b"a", b"b"])
+        for mapping in {"k": "v"}, dict.fromkeys(["a", "b"]):
+            self.assertRaisesRegex(TypeError, "varve.Record", log.append_batch, mapping)
+        self.assertEqual(log.end_offset, 0)
 
     def test_unpin_keeps_the_position_of_an_open_reader(self):
         log = self.open()
