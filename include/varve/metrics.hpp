@@ -46,6 +46,7 @@ struct Metrics {
   std::uint64_t appends_refused = 0;
   std::uint64_t segments_rolled = 0;
   std::uint64_t segments_removed = 0;
+  std::uint64_t records_dropped = 0;
   std::uint64_t populate_stalls = 0;
   std::uint64_t segments_opened = 0;
   std::uint64_t compactions = 0;

@@ -36,6 +36,17 @@ TEST_CASE("drop oldest: needs a limit, and no replicator", "[log][drop_oldest]")
                    {"replicated"}));
 }
 
+TEST_CASE("drop oldest: a metric counts the records that were not consumed", "[log][drop_oldest]") {
+  Log log = open_log(make_memory_storage(), buffer());
+  add_samples(log, 20);
+  const std::uint64_t consumed = GENERATE(0u, 20u);
+  if (consumed != 0) REQUIRE(log.open_reader("uplink", {.start = Offset{consumed}}));
+  while (log.start_offset() == Offset{0}) add_samples(log, 1);
+  CHECK((log.metrics().records_dropped == 0) == (consumed != 0));
+  add_samples(log, 200);
+  CHECK(log.metrics().records_dropped == log.start_offset().value - consumed);
+}
+
 TEST_CASE("drop oldest: a named reader counts what it has lost", "[log][drop_oldest]") {
   const auto storage = make_memory_storage();
   Log log = open_log(storage, buffer());

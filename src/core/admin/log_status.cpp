@@ -59,6 +59,7 @@ Metrics collect_metrics(const LogCore& core, Follower* follower) noexcept {
   metrics.durable_append_time = counters.durable_append_time.get();
   metrics.segments_rolled = counters.rolled.get();
   metrics.segments_removed = counters.removed.load(std::memory_order_relaxed);
+  metrics.records_dropped = counters.dropped.get();
   metrics.segments_opened = core.segments.opened();
   metrics.populate_stalls = counters.stalls.load(std::memory_order_relaxed);
   metrics.compactions = counters.compactions.load(std::memory_order_relaxed);

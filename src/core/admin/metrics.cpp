@@ -17,6 +17,8 @@ constexpr MetricInfo table[] = {
     {"segments_rolled_total", "Segments sealed by a roll.", false, &Metrics::segments_rolled},
     {"segments_removed_total", "Segments removed by truncation or retention.", false,
      &Metrics::segments_removed},
+    {"records_dropped_total", "Records that drop_oldest deleted before they were consumed.", false,
+     &Metrics::records_dropped},
     {"populate_stalls_total", "Appends that had to prepare their file's next pages themselves.",
      false, &Metrics::populate_stalls},
     {"segments_opened_total",

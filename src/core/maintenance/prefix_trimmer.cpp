@@ -318,7 +318,11 @@ Result<bool> PrefixTrimmer::drop_oldest() {
     const DeletionLimit allowed = limit(Deletion::truncation, holds);
     core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
     if (allowed.offset < end) return false;
+    const auto pinned = with_pin_holds({}, core_, pins_, core_.clock.read());
+    const std::uint64_t consumed = pinned ? consumed_offset(*pinned) : 0;
     VARVE_TRY_ASSIGN(const Changes changes, commit(plan(end, core_.checkpoint.get())));
+    core_.counters.dropped.add(changes.start -
+                               std::clamp(consumed, changes.old_start, changes.start));
     lock.unlock();
     report(changes, "drop_oldest");
     if (changes.removed.empty()) return false;

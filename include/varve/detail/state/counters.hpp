@@ -54,6 +54,7 @@ struct Counters {
   LiveHistogram durable_append_time;
   Counter rolled;
   std::atomic<std::uint64_t> removed{0};
+  Counter dropped;
   std::atomic<std::uint64_t> stalls{0};
   std::atomic<std::uint64_t> compactions{0};
   std::atomic<std::uint64_t> compactions_failed{0};
