@@ -17,6 +17,7 @@
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 
 namespace varve::test {
 namespace named_reader_tests {
@@ -127,6 +128,23 @@ TEST_CASE("named reader: a commit restores a position whose file was deleted",
   REQUIRE(reader.advance());
   REQUIRE(reader.commit({1}));
   CHECK(log.pins().value().at(0).offset == Offset{1});
+}
+
+TEST_CASE("named reader: few new names list the directory, and the limit holds",
+          "[log][named_reader]") {
+  struct Listings : ForwardingStorage {
+    using ForwardingStorage::ForwardingStorage;
+    Result<std::vector<FileEntry>> list() const override {
+      ++count;
+      return ForwardingStorage::list();
+    }
+    mutable std::size_t count = 0;
+  };
+  const auto storage = std::make_shared<Listings>(make_memory_storage());
+  Log log = open_log(storage);
+  for (std::size_t i = 0; i < named_pins_max; ++i) REQUIRE(log.open_reader(std::to_string(i)));
+  CHECK(storage->count < named_pins_max / 16);
+  CHECK(fails_with(log.open_reader("one more"), Errc::invalid_argument, {"limit"}));
 }
 
 TEST_CASE("named reader: a name has one user at a time", "[log][named_reader]") {

@@ -49,6 +49,17 @@ NamedPin removal_of(std::string_view name) {
   return {.name = std::string(name), .updated = Timestamp(-century), .expire_after = century};
 }
 
+// Listing the directory for each new name would take quadratic time. So each count allows a part of
+// the names that are left, which leaves enough for other processes.
+Result<void> admit_new_name(LogCore& core, std::size_t in_pins_file) {
+  if (core.uncounted_pins.fetch_sub(1) > 0) return {};
+  VARVE_TRY_ASSIGN(const auto files, list_reader_pin_files(*core.storage));
+  const std::size_t count = in_pins_file + files.size();
+  VARVE_TRY(check_pin_count(count));
+  core.uncounted_pins.store(static_cast<std::int64_t>((named_pins_max - count) / 32));
+  return {};
+}
+
 // Returns when every trim that may have missed a pin stored before the call is in the manifest.
 Result<void> await_trims(LogCore& core) {
   if (core.refresher) return TrimPass::await_end(*core.storage);
@@ -152,10 +163,7 @@ Result<NamedPin> pin_as_reader(LogCore& core, std::string_view name, Offset offs
   const auto stored = read_all_pins(storage, core.log, name);
   if (!stored && stored.error() != Errc::corrupt) return stored.error();  // damage is overwritten
   const auto old = stored ? find_named_pin(*stored, name) : std::nullopt;
-  if (stored && !old) {
-    VARVE_TRY_ASSIGN(const auto files, list_reader_pin_files(storage));
-    VARVE_TRY(check_pin_count(stored->size() + files.size()));
-  }
+  if (stored && !old) VARVE_TRY(admit_new_name(core, stored->size()));
   // The high watermark of a restarted replica can lag behind its stored pins.
   const Offset end =
       std::max(Offset{core.visible_end(Visible::committed)}, old ? old->offset : Offset{});

@@ -84,6 +84,7 @@ struct LogCore {
   SegmentCache segments;
   FreeFiles free_files{*storage, log, options, current};
   Pins pins;
+  std::atomic<std::int64_t> uncounted_pins{0};  // may be created before the next count
   Truncations& truncations = current.truncations();
   CurrentCheckpoint checkpoint{current};
   CheckpointReserve checkpoint_reserve{*storage, checkpoint, options};
