@@ -301,10 +301,10 @@ class VARVE_EXPORT Log {
   Result<void> set_compaction(std::optional<Compaction> compaction);
 
   // Compacts all sealed segments now: for each key, only the latest record in them is kept, at its
-  // offset. Tombstones are kept until their retention time is over. Uses the memory limit and the
-  // retention time of Options::compaction (or the defaults of Compaction), but ignores its dirty
-  // ratio, lags and rate limit. Appends and reads go on meanwhile. Nothing is lost if it fails or
-  // is interrupted; segments that it has replaced by then stay replaced. A replica compacts only
+  // offset. Tombstones stay for their retention time, and while they are pinned. Uses the memory
+  // limit and retention time of Options::compaction (or the defaults of Compaction), but ignores its
+  // dirty ratio, lags and rate limit. Appends and reads go on meanwhile. Nothing is lost if it fails
+  // or is interrupted; segments that it has replaced by then stay replaced. A replica compacts only
   // its own files, and only the committed segments that its replicator has released.
   //
   // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),

@@ -72,9 +72,9 @@ struct Retention {
 // skip them. Runs when a segment was sealed and when the log was opened. Only sealed segments are
 // compacted, and only records in sealed segments supersede others.
 //
-// Needs free disk space for a copy of the largest segment. Pins and subscriptions do not hold back
-// compaction: a reader always sees the latest record of each key, but may miss the ones that it
-// superseded.
+// Needs free disk space for a copy of the largest segment. A reader always sees the latest record
+// of each key, but may miss the ones that it superseded. A tombstone stays until all pins and named
+// readers have passed it.
 struct Compaction {
   // A pass starts when this share of the bytes that may be compacted has not been examined by a
   // pass yet.
@@ -90,7 +90,8 @@ struct Compaction {
 
   // How long a tombstone is kept, counted from the first pass that saw it. A reader that reads the
   // log from its start within that time learns that the key was deleted. The first pass after that
-  // removes it. If nothing is appended any more, call Log::compact or set `expire_when_idle`.
+  // removes it, once all pins and named readers have passed it. If nothing is appended any more,
+  // call Log::compact or set `expire_when_idle`.
   std::chrono::milliseconds delete_retention = std::chrono::hours(24);
 
   // The most memory that a pass takes to remember keys: 24 bytes a key, and a quarter of the memory

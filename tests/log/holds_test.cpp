@@ -4,8 +4,10 @@
 #include <future>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "support/catch.hpp"
+#include "support/compacted_replica.hpp"
 #include "support/log_tools.hpp"
 #include "varve/faulty_storage.hpp"
 
@@ -91,6 +93,65 @@ TEST_CASE("holds: a checkpoint beyond the end waits for a snapshot", "[holds]") 
   });
   CHECK(log.snapshot(to));
   CHECK(stored.get());
+}
+
+// Deletes the keys at offsets 0 and 1, in a sealed segment.
+void add_tombstones(Log& log) {
+  for (const char* key : {"a", "b"}) REQUIRE(put(log, key, std::nullopt));
+  REQUIRE(log.roll());
+}
+
+constexpr std::int64_t day_ms = 86'400'000;
+using Offsets = std::vector<std::uint64_t>;
+
+TEST_CASE("holds: a tombstone stays until every pin and reader has passed it", "[holds]") {
+  const HeldBy holder = GENERATE(HeldBy::pin, HeldBy::named_pin, HeldBy::reader);
+  CAPTURE(holder);
+  const auto clock = std::make_shared<SettableEnvironment>();
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage,
+                     {.background = Background::manual, .environment = clock, .reader_pins = true});
+  Log outside = open_log(storage, {.access = Access::read_only, .environment = clock});
+  auto pin = hold_all(holder == HeldBy::reader ? outside : log, holder);
+  add_tombstones(log);
+  REQUIRE(log.compact());
+  clock->set(10 * day_ms);
+  if (!pin) CHECK(outside.compact({.dry_run = true}).value().tombstones_removed == 0);
+  CHECK(log.compact().value().tombstones_kept == 2);
+  if (pin)
+    pin->move_to({1});
+  else
+    REQUIRE(outside.pin("audit", {1}));
+  REQUIRE(log.compact());
+  CHECK(offsets_of(log) == Offsets{1});
+}
+
+TEST_CASE("holds: a replica keeps the tombstones of the group's readers", "[holds]") {
+  CompactedReplica replica;
+  Keyed unused(1, 1);
+  add_tombstones(*replica.log);
+  for (const std::uint64_t position : {0u, 0u, 0u, 1u, 2u}) {
+    replica.entries().set_positions({{{"cache", {position}, {position}}}});
+    CHECK(replica.compact(unused).tombstones_kept == 2 - position);
+  }
+}
+
+TEST_CASE("holds: an idle log runs no pass for a tombstone until it is released", "[holds]") {
+  const auto clock = std::make_shared<SettableEnvironment>();
+  Log log = open_log(make_memory_storage(), {.compaction = Compaction{.expire_when_idle = true},
+                                             .background = Background::manual,
+                                             .environment = clock});
+  REQUIRE(log.open_reader("cache"));
+  add_tombstones(log);
+  for (std::int64_t day = 1; day <= 10; ++day) {
+    clock->set(day * day_ms);
+    REQUIRE(log.tick());
+  }
+  CHECK(offsets_of(log) == Offsets{0, 1});
+  CHECK(log.metrics().compactions == 2);
+  REQUIRE(log.remove_reader("cache"));
+  REQUIRE(log.tick());
+  CHECK(offsets_of(log).empty());
 }
 
 TEST_CASE("holds: a full log names what holds its records", "[holds]") {

@@ -303,9 +303,6 @@ TEST_CASE("open: options that contradict each other are refused and nothing is m
     SECTION("to flush") { options.sync.every = negative, word = "sync.every"; }
     SECTION("to seal") { options.segment_age = negative, word = "segment_age"; }
     SECTION("to forget") { options.retention.age = negative, word = "retention.age"; }
-    SECTION("to believe a pin") {
-      options.retention.pin_age = negative, word = "retention.pin_age";
-    }
     SECTION("to compact") { options.compaction->max_lag = negative, word = "compaction.max_lag"; }
   }
   CHECK(fails_with(Log::open(directory.path() / "log", options), Errc::invalid_argument, {word}));

@@ -59,6 +59,7 @@ void Cleaner::resume(bool log_replaced) {
   const MutexLock lock(versions_.locks.compaction);
   if (log_replaced) {
     left_alone_from_ = Compactor::Done{}.left_alone_from;
+    first_held_.reset();
     core_.cleaned.store(0);
   }
   core_.compaction_suspended.store(false);
@@ -67,6 +68,14 @@ void Cleaner::resume(bool log_replaced) {
 std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
                                                   std::span<const SegmentMeta> sealed) const {
   return below_limit(how, not_held(structural_holds(core_), sealed));
+}
+
+// Whoever holds a record against retention may have an older value of its key, and needs the
+// tombstone. A reader that is newer than this call has none, because an earlier pass removed it.
+// A result below `enough` may be too high.
+std::uint64_t Cleaner::pinned_offset(std::uint64_t enough) const {
+  const auto holds = with_pin_holds({}, core_, pins_, core_.clock.read(), enough);
+  return holds ? limit(Deletion::retention, *holds).offset : 0;  // an unreadable pin may hold any
 }
 
 Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
@@ -185,7 +194,10 @@ bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> al
     return false;
   const auto wait = expiry_.wait(how.delete_retention, core_.clock.read().expiry_ms);
   if (wait && wait->count() > 0) be_called_in(next, *wait);
-  return wait && wait->count() == 0;
+  if (!wait || wait->count() > 0) return false;
+  if (!first_held_ || pinned_offset(*first_held_ + 1) > *first_held_) return true;
+  be_called_in(next, std::chrono::seconds(1));  // nothing wakes this when a pin moves
+  return false;
 }
 
 void Cleaner::wait() {
@@ -233,7 +245,7 @@ Result<std::optional<CompactionReport>> Cleaner::compact_once(const Goal& goal) 
 Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<SegmentMeta> sealed) {
   const auto begin = std::chrono::steady_clock::now();
   Compactor compactor(core_, std::move(sealed), {core_.cleaned.load(), left_alone_from_}, goal.how,
-                      goal.pace, goal.progress);
+                      pinned_offset(), goal.pace, goal.progress);
   VARVE_TRY(compactor.plan(/*may_spill=*/!goal.dry_run));
   CompactionReport report = compactor.report();
   if (goal.dry_run) return report;
@@ -258,6 +270,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
   VARVE_TRY(note_done(compactor.done()));
   const auto next_expiry_ms = compactor.finish();
   expiry_ = {};
+  first_held_ = compactor.first_held();
   // A shorter pass has not seen all tombstones.
   if ((goal.how.expire_when_idle || core_.room.is_log_full()) && goal.end >= core_.cleaned.load()) {
     expiry_.note_pass(
@@ -418,7 +431,11 @@ Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progr
   for (int attempt = 1;; ++attempt) {
     std::vector<SegmentMeta> sealed = core.current.list()->sealed.all();
     sealed.resize(not_held(checkpoint_holds(core.checkpoint.get()), sealed).size());
-    auto found = preview_compaction(core, sealed, progress);
+    const auto pins = read_all_pins(*core.storage, core.log);
+    const auto lowest =
+        pins ? lowest_unexpired(*pins, HoldKind::reader, core.clock.read()) : Hold();
+    auto found =
+        preview_compaction(core, sealed, lowest ? lowest->offset : offset_max.value, progress);
     if (found && found->segments_left_alone == 0) return found;
     // What the writer replaced or removed meanwhile looks like damage.
     VARVE_TRY(core.refresher->refresh_structure());

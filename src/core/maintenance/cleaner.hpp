@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "append/appender.hpp"
+#include "maintenance/named_pins.hpp"
 #include "maintenance/segment_ages.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/compaction/compactor.hpp"
@@ -21,8 +22,8 @@ namespace varve::inline v0::detail {
 
 class Cleaner {
  public:
-  Cleaner(VersionSet& versions, const Appender& appender, SegmentAges& ages)
-      : versions_(versions), core_(versions.core), appender_(appender), ages_(ages) {}
+  Cleaner(VersionSet& versions, const Appender& appender, const NamedPins& pins, SegmentAges& ages)
+      : versions_(versions), core_(versions.core), appender_(appender), pins_(pins), ages_(ages) {}
 
   // Compacts all that is recorded as sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
@@ -57,6 +58,7 @@ class Cleaner {
   };
   std::span<const SegmentMeta> compactable(const Compaction& how,
                                            std::span<const SegmentMeta> sealed) const;
+  std::uint64_t pinned_offset(std::uint64_t enough = 0) const;
   bool has_expired(const Compaction& how, std::span<const SegmentMeta> allowed, Deadline& next)
       VARVE_REQUIRES(versions_.locks.compaction);
   Result<std::optional<CompactionReport>> compact_once(const Goal& goal)
@@ -77,6 +79,7 @@ class Cleaner {
   VersionSet& versions_;
   LogCore& core_;
   const Appender& appender_;
+  const NamedPins& pins_;
   SegmentAges& ages_;
   Runner runner_{};                      // of the pass
   std::atomic<bool> is_failing_{false};  // and the observer was told so
@@ -85,6 +88,8 @@ class Cleaner {
   std::uint64_t failed_passes_ VARVE_GUARDED_BY(versions_.locks.compaction) = 0;  // in a row
   std::chrono::steady_clock::time_point next_pass_ VARVE_GUARDED_BY(versions_.locks.compaction);
   ExpirySchedule expiry_ VARVE_GUARDED_BY(versions_.locks.compaction);
+  // The first expired tombstone that the last pass kept for a pin.
+  std::optional<std::uint64_t> first_held_ VARVE_GUARDED_BY(versions_.locks.compaction);
 };
 
 // A compacted segment may still have the name of the file that is to replace it. Renames it, durably.

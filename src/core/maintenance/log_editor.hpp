@@ -45,7 +45,7 @@ struct LogEditor {
   NamedPins pins{versions, appender.flusher()};
   Sealer sealer{versions, appender};
   PrefixTrimmer trimmer{versions, appender, sealer, files, pins, ages};
-  Cleaner cleaner{versions, appender, ages};
+  Cleaner cleaner{versions, appender, pins, ages};
 
  private:
   Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,

@@ -29,6 +29,8 @@ auto pin_position(List& pins, std::string_view name) {
                               [&](const NamedPin& pin) { return pin.name.compare(name) < 0; });
 }
 
+}  // namespace
+
 std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime time) {
   const NamedPin* found = nullptr;
   for (const NamedPin& pin : pins) {
@@ -40,8 +42,6 @@ std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime
   if (found == nullptr) return std::nullopt;
   return Hold{kind, found->offset.value, found->name};
 }
-
-}  // namespace
 
 Result<void> check_pin_arguments(std::string_view name, const PinOptions& options) {
   if (name.empty() || name.size() > pin_name_bytes_max)

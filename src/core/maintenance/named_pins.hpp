@@ -20,6 +20,9 @@ namespace varve::inline v0::detail {
 // Returns the pin with that name, or nullopt.
 std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view name);
 
+// Returns the lowest pin that has not expired, as a hold of that kind.
+std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime time);
+
 // The checks of Log::pin that the writer and readers share. `count` excludes the new pin.
 Result<void> check_pin_arguments(std::string_view name, const PinOptions& options);
 Result<void> check_pin_count(std::size_t count);

@@ -79,9 +79,9 @@ class Compactor {
   };
 
   // `sealed`: all segments that may be compacted, from the log's first one on. `core` and
-  // `progress` outlive it.
+  // `progress` outlive it. The tombstones from `pinned` on stay.
   Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done, const Compaction& how,
-            Pace pace, const Progress& progress);
+            std::uint64_t pinned, Pace pace, const Progress& progress);
 
   // Looks at all segments and decides. Changes nothing. `may_spill`: it may use temporary files.
   Result<void> plan(bool may_spill = false);
@@ -102,6 +102,9 @@ class Compactor {
 
   // What this pass does, as planned.
   const CompactionReport& report() const noexcept { return report_; }
+
+  // The first expired tombstone that stays because it is pinned.
+  std::optional<std::uint64_t> first_held() const noexcept { return judge_.first_held(); }
 
   // Writes what is left of a group. The file stays even if that fails.
   Result<Rewritten> rewrite(const Group& group);
@@ -167,7 +170,8 @@ class Compactor {
 };
 
 inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done,
-                            const Compaction& how, Pace pace, const Progress& progress)
+                            const Compaction& how, std::uint64_t pinned, Pace pace,
+                            const Progress& progress)
     : core_(core),
       sealed_(std::move(sealed)),
       cleaned_(done.cleaned),
@@ -177,6 +181,7 @@ inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, cons
       progress_(progress),
       time_(core.clock.read()),
       judge_(how_, core.options.codecs, core.options.cipher.get(), time_) {
+  judge_.hold_tombstones(pinned);
   if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
     // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
     cleaned_ = 0;
@@ -513,12 +518,12 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
 // What a pass over these segments would do, as far as one key map reaches.
 inline Result<CompactionReport> preview_compaction(LogCore& core,
                                                    const std::vector<SegmentMeta>& sealed,
-                                                   const Progress& progress) {
+                                                   std::uint64_t pinned, const Progress& progress) {
   const auto begin = std::chrono::steady_clock::now();
   const Compaction how = core.policies.compaction_or_defaults();
   const auto allowed = below_limit(how, sealed);
   Compactor compactor(core, {allowed.begin(), allowed.end()}, {.cleaned = core.cleaned.load()}, how,
-                      Pace::free, progress);
+                      pinned, Pace::free, progress);
   VARVE_TRY(compactor.plan());
   CompactionReport report = compactor.report();
   report.dry_run = true;

@@ -50,6 +50,11 @@ class FrameJudge {
     log_time_ms_ = log_time_ms;
   }
 
+  // Keeps the tombstones from that offset on, also after they have expired.
+  void hold_tombstones(std::uint64_t from) noexcept { held_from_ = from; }
+  // The first tombstone that judge() has kept only for that reason.
+  std::optional<std::uint64_t> first_held() const noexcept { return first_held_; }
+
   // The members below take this form of a frame. It is valid until the next call. Nullopt: the
   // frame fails its authentication.
   Result<std::optional<Frame>> decrypt(const Frame& frame, const SegmentMeta& meta);
@@ -67,7 +72,7 @@ class FrameJudge {
   std::optional<std::int64_t> next_expiry_ms() const noexcept { return next_expiry_ms_; }
 
  private:
-  enum class Verdict : std::uint8_t { keep, superseded, expired };
+  enum class Verdict : std::uint8_t { keep, superseded, expired, held };
 
   Result<Verdict> verdict(const RecordView& record, std::int64_t horizon_ms,
                           bool tombstones_may_go) const;
@@ -84,6 +89,8 @@ class FrameJudge {
   const std::int64_t expiry_ms_;
   BatchPass batches_;
   std::optional<std::int64_t> next_expiry_ms_{};
+  std::uint64_t held_from_ = offset_max.value;
+  std::optional<std::uint64_t> first_held_{};
   const KeyMap* map_ = nullptr;
   KeySpill* spill_ = nullptr;  // instead of the map
   std::uint64_t map_end_ = 0;
@@ -140,7 +147,8 @@ inline Result<FrameJudge::Verdict> FrameJudge::verdict(const RecordView& record,
     return Verdict::superseded;
   }
   const bool over = !record.value && horizon_ms != no_time && expiry_ms_ >= horizon_ms;
-  return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
+  if (!over || !tombstones_may_go) return Verdict::keep;
+  return offset < held_from_ ? Verdict::expired : Verdict::held;
 }
 
 // Nullopt: what is in the frame cannot be known. Not for want of a codec: a later pass, with it,
@@ -191,6 +199,9 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
       case Verdict::expired:
         ++judged.expired;
         continue;
+      case Verdict::held:
+        if (!first_held_) first_held_ = record.offset.value;
+        break;
       case Verdict::keep:
         break;
     }
