@@ -15,6 +15,7 @@
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/journal.hpp"
+#include "varve/log_store.hpp"
 
 namespace varve::test {
 namespace {
@@ -131,6 +132,19 @@ TEST_CASE("reuse: an old header that matches its checksum by chance is ignored",
       active.data() + at.value,
       detail::open_header({.base_offset = 7}, 0, header_of(active).salt, at));
   CHECK(open_log(memory_with(files), reusing()).recovery().torn.empty());
+}
+
+TEST_CASE("reuse: no file has old frames above the log's end", "[log][reuse]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, reusing());
+  continue_in_reused_file(log);
+  drop_first(log);
+  const bool is_lower = GENERATE(false, true);
+  REQUIRE(restart_at(log, is_lower ? Offset{0} : log.end_offset()));
+  for (int segment = 0; segment < 2; ++segment) {
+    append_until_roll(log);
+    CHECK(active_is_reused(log, *storage) == !is_lower);
+  }
 }
 
 TEST_CASE("reuse: a file that another user has never changes", "[log][reuse]") {

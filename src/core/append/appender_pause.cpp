@@ -32,6 +32,9 @@ Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   Appender& log = appender_;
   log.versions_.locks.change.assume_held();
   VARVE_TRY_ASSIGN(Changes changes, log.versions_.commit(edit));
+  // A scan tells a reused file's old frames from new ones by their lower offsets.
+  if (edit.start && edit.end->next_offset < end_.end.next_offset)
+    log.allocator_.discard_old_files();
   std::unique_lock<std::mutex> relocked;
   if (!lock_) relocked = std::unique_lock(log.mutex_);
   log.end_ = *edit.end;

@@ -81,6 +81,13 @@ class SegmentAllocator {
     discard_locked();
   }
 
+  // The same, and no file that was dropped so far becomes a later spare.
+  void discard_old_files() noexcept {
+    const std::lock_guard lock(mutex_);
+    (void)guarded([&] { discard_locked(); });
+    core_.free_files.end_reuse();
+  }
+
   // What the spare holds of a dropped segment.
   OldBytes old_in_spare() {
     const std::lock_guard lock(mutex_);

@@ -57,6 +57,13 @@ class FreeFiles {
     trimmed_.back() = {segment.id, whole_pages(segment.end_position)};
   }
 
+  // No segment that was dropped so far is reused.
+  void end_reuse() noexcept {
+    const std::lock_guard lock(mutex_);
+    trimmed_ = {};
+    for (File& file : files_) file.is_kept = false;
+  }
+
   // Renames the file `name` of the dropped segment `id`. Returns false if the caller is to delete it.
   bool set_aside(std::uint64_t id, const std::string& name);
 
