@@ -52,6 +52,20 @@ TEST_CASE("archive: a reader that retention overtakes continues in the archive",
   CHECK(read_archived(reader) == 131);
 }
 
+TEST_CASE("archive: a push from a read-only log holds back the writer's retention", "[tier]") {
+  ArchiveRig rig;
+  append_archived(rig.log, 30);
+  Log outside = Log::open(rig.disk, {.access = Access::read_only}).value();
+  rig.log.set_retention({.bytes = 1}).value();
+  for (int round = 0; round < 2; ++round) {
+    const Offset archived = rig.archive.push(outside).value().offsets.end;
+    append_archived(rig.log, 60);
+    CHECK(rig.log.start_offset() == archived);
+    CHECK(rig.log.find_pin(tier::default_pin_name).value().value().offset == archived);
+    outside = Log::open(rig.disk, {.access = Access::read_only}).value();
+  }
+}
+
 TEST_CASE("archive: nothing is deleted during an outage or while it is pinned", "[tier]") {
   ArchiveRig rig;
   rig.fill(30);

@@ -52,6 +52,13 @@ class Commands(unittest.TestCase):
         self.assertEqual(pushed["local"]["begin"], pushed["archive"]["end"])
         self.assertLessEqual(len(list(self.log.glob("0*.log"))), 1)
 
+    def test_a_push_pins_what_is_not_archived(self):
+        self.push("--pin", "")
+        self.assertEqual(varve("pin", "list", self.log), "")
+        end = self.push()["archive"]["end"]
+        pin = json.loads(varve("pin", "list", self.log, "--json"))
+        self.assertEqual((pin["name"], pin["offset"]), ("varve.archive", end))
+
     def test_another_log_is_refused(self):
         self.push()
         varve("append", self.root / "other", stdin="x\n")

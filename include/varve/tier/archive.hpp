@@ -71,7 +71,8 @@ struct PushOptions {
   std::optional<Offset> until{};  // only segments that end at or before it
 
   // This named pin is kept at the first offset that is not archived, so Options::retention deletes
-  // only what has been uploaded. Unused if it is empty or the log is read-only.
+  // only what has been uploaded. Empty: no pin. For a read-only log it needs write access to the
+  // directory, and turns on Options::reader_pins. Give each archive of a log a name of its own.
   std::string pin{default_pin_name};
 
   // Continue although records after the archive's end were deleted from the log. Readers and

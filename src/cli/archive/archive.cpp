@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "../broker_folder.hpp"
 #include "../codecs.hpp"
 #include "../commands.hpp"
 #include "../common_flags.hpp"
@@ -26,6 +27,7 @@ struct ArchiveCommand {
   std::filesystem::path directory{};
   tier::StoreOptions store{.create = false};
   std::optional<std::uint64_t> keep_bytes{};
+  std::string pin{tier::default_pin_name};
   std::optional<Offset> from{};
   std::optional<std::uint64_t> history{};
   std::string claim_id{};
@@ -85,7 +87,7 @@ Result<tier::Archive> open_existing_archive(const ArchiveCommand& command) {
 
 Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& archive, Log& log) {
   ProgressLine line("uploading");
-  tier::PushOptions options{.pin = "", .allow_gap = command.allow_gap};
+  tier::PushOptions options{.pin = command.pin, .allow_gap = command.allow_gap};
   options.progress = [&](std::uint64_t done, std::uint64_t total) { line.update(done, total); };
   if (command.roll)
     if (const auto rolled = log.roll(); !rolled) return rolled.error();
@@ -111,7 +113,7 @@ Result<Offset> start_after_push(const ArchiveCommand& command, const Log& log, O
   if (!checkpoint.has_value()) return checkpoint.error();
   Offset limit = *checkpoint ? std::min(archived, (*checkpoint)->info().offset) : archived;
   for (const NamedPin& pin : *pins)
-    if (!has_expired(pin)) limit = std::min(limit, pin.offset);
+    if (!has_expired(pin) && pin.name != command.pin) limit = std::min(limit, pin.offset);
   const std::vector<SegmentInfo> segments = log.segments();
   std::uint64_t kept = bytes_of(segments);
   // Retention also counts the header of the segment that follows a sealed one. This is an upper
@@ -155,6 +157,7 @@ Exit preview_archive_push(const ArchiveCommand& command, const Log& log) {
 }
 
 Exit run_archive_push(ArchiveCommand& command) {
+  if (!refuse_broker_folder(command.directory)) command.pin.clear();  // its pins are the broker's
   Options options = looking();
   options.cipher = command.cipher;
   options.create = false;
@@ -194,6 +197,9 @@ Exit run_archive_push(ArchiveCommand& command) {
                           archive_range(report->offsets), report->segments, report->bytes));
   output.line("archive   offsets " + archive_range(archive->offsets()));
   output.line("local     offsets " + archive_range(local));
+  if (!command.pin.empty())
+    output.line(
+        fmt::format("pin       '{}' keeps later records until they are pushed", command.pin));
   if (!left.empty())
     output.line(fmt::format("pending   offsets {}; --roll uploads the active segment too",
                             archive_range(left)));
@@ -374,6 +380,9 @@ void add_archive_commands(Command& varve) {
   push.option("--keep-bytes", "SIZE", settings.keep_bytes, size_between(0, UINT64_MAX),
               "Then delete archived, unpinned segments, keeping at least this much on disk; needs "
               "the writer's lock");
+  push.option("--pin", "NAME", settings.pin,
+              "Named pin that keeps records until they are pushed; '' for none. Default: "
+              "varve.archive");
   push.flag("--allow-gap", settings.allow_gap,
             "Continue although records were deleted before they were archived");
   add_key_file(push, settings.cipher);

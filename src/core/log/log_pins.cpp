@@ -9,6 +9,7 @@
 #include "maintenance/named_pins.hpp"
 #include "maintenance/reader_pins.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/log_file.hpp"
 
 namespace varve::inline v0 {
 
@@ -41,6 +42,14 @@ Result<void> Log::unpin(std::string_view name) {
   return detail::unpin_as_reader(*impl_->core, name);
 }
 
+Result<void> detail::allow_reader_pins(Log& log) {
+  const auto& impl = LogAccess::impl(log);
+  VARVE_TRY(impl.check_open());
+  StorageBackend& storage = *impl.core->storage;
+  VARVE_TRY_ASSIGN(const bool allowed, has_readers_file(storage));
+  return allowed ? Result<void>() : create_readers_file(storage);
+}
+
 // With a `name`, the pins of other readers are left out.
 Result<detail::PinList> Log::Impl::list_pins(std::string_view name) const {
   VARVE_TRY(check_open());
@@ -53,7 +62,8 @@ Result<std::vector<NamedPin>> Log::pins() const { return impl_->list_pins({}); }
 
 Result<std::optional<NamedPin>> Log::find_pin(std::string_view name) const {
   VARVE_TRY(impl_->check_open());
-  if (impl_->editor && !impl_->editor->pins.has_readers()) return impl_->editor->pins.find(name);
+  if (const auto& editor = impl_->editor; editor && !editor->pins.find_readers().value_or(true))
+    return editor->pins.find(name);
   VARVE_TRY_ASSIGN(const detail::PinList all, impl_->list_pins(name));
   return detail::find_named_pin(all, name);
 }

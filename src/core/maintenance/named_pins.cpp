@@ -77,15 +77,20 @@ std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view nam
 
 Result<void> NamedPins::recover() {
   VARVE_TRY_ASSIGN(pins_, file_.recover());
-  VARVE_TRY_ASSIGN(const bool has_readers, core_.options.reader_pins
-                                               ? Result<bool>(true)
-                                               : has_readers_file(*core_.storage));
-  if (has_readers) VARVE_TRY(admit_readers());
+  if (!core_.options.reader_pins) VARVE_TRY(find_readers());
+  if (core_.options.reader_pins || has_readers_) VARVE_TRY(admit_readers());
   // A replica gets its committed records back, so its pins stay valid beyond its end.
   if (core_.options.replicator) return {};
   // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
   const MutexLock change(versions_.locks.change);
   return lower_to({core_.marks.end.load()}, change);
+}
+
+Result<bool> NamedPins::find_readers() const {
+  if (has_readers_) return true;
+  VARVE_TRY_ASSIGN(const bool found, has_readers_file(*core_.storage));
+  if (found) has_readers_ = true;
+  return found;
 }
 
 Result<void> NamedPins::check_offset(std::string_view name, Offset offset) const {
@@ -124,6 +129,7 @@ Result<NamedPin> NamedPins::set_in_file(std::string_view name, Offset offset,
 
 Result<NamedPin> NamedPins::store_pin(std::string_view name, Offset offset,
                                       const PinOptions& options) {
+  VARVE_TRY(find_readers());
   PinList pins = list();
   auto pin = pin_position(pins, name);
   if (pin == pins.end() || pin->name != name) {
@@ -146,6 +152,7 @@ Result<NamedPin> NamedPins::store_pin(std::string_view name, Offset offset,
 
 Result<void> NamedPins::remove(std::string_view name) {
   const MutexLock lock(versions_.locks.change);
+  VARVE_TRY(find_readers());
   PinList pins = list();
   if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) != 0)
     VARVE_TRY(store(std::move(pins)));
@@ -226,6 +233,7 @@ std::optional<NamedPin> NamedPins::find(std::string_view name) const {
 }
 
 Result<PinList> NamedPins::list_all(std::string_view name) const {
+  VARVE_TRY(find_readers());
   if (!has_readers_) return list();
   const auto log = core_.current.facts();
   return with_reader_pins(list(), *core_.storage, *log, name);
@@ -233,6 +241,7 @@ Result<PinList> NamedPins::list_all(std::string_view name) const {
 
 Result<std::optional<Hold>> NamedPins::lowest(LogTime time, std::uint64_t enough) const {
   const HoldKind kind = core_.replicated ? HoldKind::pin : HoldKind::reader;
+  VARVE_TRY(find_readers());
   std::unique_lock lock(mutex_);
   if (!has_readers_) return lowest_unexpired(pins_, kind, time);
   const std::string likely = last_lowest_;
@@ -255,6 +264,7 @@ Result<std::optional<Hold>> NamedPins::lowest(LogTime time, std::uint64_t enough
 }
 
 Result<TrimPass> NamedPins::begin_trim() const {
+  VARVE_TRY(find_readers());
   if (!has_readers_) return TrimPass();
   if (core_.closed.load()) return Errc::closed;  // the file may be another writer's by now
   return TrimPass::begin(*core_.storage);

@@ -61,6 +61,8 @@ class NamedPins {
 
   // Whether readers may store pins. list_all() then reads their files; see with_reader_pins().
   bool has_readers() const noexcept { return has_readers_; }
+  // The same, after a look at the directory: another process may have turned it on.
+  Result<bool> find_readers() const;
   Result<PinList> list_all(std::string_view name = {}) const;
 
   // The lowest pin that has not expired. Without replicas, a named reader is such a pin too. Any
@@ -84,8 +86,8 @@ class NamedPins {
   LogFlusher& flusher_;
   LogCore& core_;
   PinFile file_;
-  std::atomic<bool> has_readers_{false};  // set under the change lock
-  mutable std::mutex mutex_;              // of the next two; never held during I/O
+  mutable std::atomic<bool> has_readers_{false};
+  mutable std::mutex mutex_;  // of the next two; never held during I/O
   PinList pins_;
   mutable std::string last_lowest_;  // the name that lowest() found when it last read all files
 };

@@ -8,6 +8,7 @@
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::tier {
@@ -75,7 +76,7 @@ class Pusher {
       return false;
     }
     VARVE_TRY(move_pin({}));
-    return pins_;
+    return true;
   }
 
   Result<void> move_pin(Offset wanted) {
@@ -83,17 +84,30 @@ class Pusher {
       const Offset start = log_.start_offset();
       const Offset offset = std::max(std::min(wanted, log_.high_watermark()), start);
       if (pinned_ == offset) break;
-      const auto pin = log_.pin(options_.pin, offset);
+      const auto pin = set_pin(offset);
       if (pin) {
         pinned_ = offset;
         break;
       }
-      if (pin.error() == Errc::read_only)
-        pins_ = false;
-      else if (log_.start_offset() == start)  // otherwise retention was faster
-        return pin.error();
+      if (log_.start_offset() == start) return pin.error();  // otherwise retention was faster
     }
     return {};
+  }
+
+  Result<NamedPin> set_pin(Offset offset) {
+    auto pin = log_.pin(options_.pin, offset);
+    if (!pin && pin.error() == Errc::read_only) {
+      const auto allowed = detail::allow_reader_pins(log_);
+      pin = allowed ? log_.pin(options_.pin, offset) : allowed.error();
+    }
+    if (pin || (pin.error().code() != std::errc::permission_denied &&
+                pin.error().code() != std::errc::read_only_file_system))
+      return pin;
+    return Error(
+        pin.error().code(),
+        fmt::format("cannot set the pin '{}', which keeps records until they are archived: "
+                    "{}; push with write access to the log, or with an empty pin name",
+                    options_.pin, pin.error().message()));
   }
 
   // The pin releases everything below the archive's end, so the archive must hold those records.
@@ -134,6 +148,7 @@ class Pusher {
 
   // Whether there is nothing to upload, and the caller cannot delete anything from the log.
   bool changes_nothing(const std::vector<SegmentInfo>& local, Offset end) const {
+    if (pins_) return false;
     for (const SegmentInfo& segment : local)
       if (segment.sealed && segment.offsets.end > end) return false;
     const auto synced = log_.sync();
@@ -218,7 +233,7 @@ class Pusher {
   ArchiveState& state_;
   Log& log_;
   const PushOptions& options_;
-  bool pins_;
+  const bool pins_;
   std::optional<Offset> pinned_;
 };
 

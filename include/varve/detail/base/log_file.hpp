@@ -7,12 +7,20 @@
 #include "varve/storage.hpp"
 #include "varve/types.hpp"
 
+namespace varve::inline v0 {
+class Log;
+}  // namespace varve::inline v0
+
 namespace varve::inline v0::detail {
 
 VARVE_EXPORT bool is_log_file(std::string_view name);
 
 // Whether opening the closed log may have to replay a journal. Blocks.
 VARVE_EXPORT bool may_need_journal(StorageBackend& storage);
+
+// Turns on Options::reader_pins from a read-only log. A running writer notices that before its next
+// deletion.
+VARVE_EXPORT Result<void> allow_reader_pins(Log& log);
 
 // Deletes the sealed segments of a closed log or replica that end at or before `offset`, except for
 // its last segment. It needs space only for a manifest, and may be repeated. Blocks.
