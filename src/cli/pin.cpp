@@ -17,6 +17,7 @@
 #include "json.hpp"
 #include "place.hpp"
 #include "terminal.hpp"
+#include "varve/file_storage.hpp"
 
 namespace varve::cli {
 namespace {
@@ -61,6 +62,24 @@ Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_w
   return log;
 }
 
+// While a writer runs, a pin is changed as a reader does it. If the log does not allow that, the
+// writer's lock is the error to show.
+struct PinChange {
+  PinChange(const PinSettings& settings, bool must_exist)
+      : log(open_for_pin(settings, must_exist)) {
+    if (log || log.error() != Errc::locked) return;
+    writer_runs = log.error();
+    log = open_for_pin(settings, must_exist, /*as_writer=*/false);
+  }
+
+  Exit refuse(const Error& error) const {
+    return fail(writer_runs && error == Errc::read_only ? *writer_runs : error);
+  }
+
+  Result<Log> log;
+  std::optional<Error> writer_runs{};
+};
+
 void announce_pin(const PinSettings& settings, Offset offset) {
   std::string plan =
       fmt::format("set pin '{}' to {}; it does not protect the records before offset {}",
@@ -85,14 +104,19 @@ Exit preview_pin(const PinSettings& settings, const Log& log, Offset offset) {
 }
 
 Exit set_pin(const PinSettings& settings, bool must_exist) {
-  Result<Log> log = open_for_pin(settings, must_exist);
+  PinChange change(settings, must_exist);
+  Result<Log>& log = change.log;
   if (!log) return fail(log.error());
   const Result<Offset> offset = offset_of(*log, settings.position);
   if (!offset) return fail(offset.error());
   announce_pin(settings, *offset);
   if (settings.dry_run) return preview_pin(settings, *log, *offset);
+  // The next commit of an open reader would undo the move.
+  const auto storage = open_file_storage(settings.directory, /*create=*/false);
+  const auto unused = storage ? (*storage)->lock_reader(settings.name) : storage.error();
+  if (!unused) return fail(unused.error());
   const auto pin = log->pin(settings.name, *offset, settings.options);
-  if (!pin) return fail(pin.error());
+  if (!pin) return change.refuse(pin.error());
   if (const auto closed = log->close(); !closed) return fail(closed.error());
   Output output;
   output.line(settings.json ? json_of(*pin, *log).dump() : to_text(*pin, *log));
@@ -100,12 +124,8 @@ Exit set_pin(const PinSettings& settings, bool must_exist) {
 }
 
 Exit remove_pin(const PinSettings& settings) {
-  Result<Log> log = open_for_pin(settings, /*must_exist=*/true);
-  std::optional<Error> writer_runs;
-  if (!log && log.error() == Errc::locked) {
-    writer_runs = log.error();
-    log = open_for_pin(settings, /*must_exist=*/true, /*as_writer=*/false);
-  }
+  PinChange change(settings, /*must_exist=*/true);
+  Result<Log>& log = change.log;
   if (!log) return fail(log.error());
   announce(
       settings.dry_run,
@@ -113,7 +133,7 @@ Exit remove_pin(const PinSettings& settings) {
                   settings.name, settings.directory.string()));
   if (settings.dry_run) return Exit::ok;
   if (const auto removed = log->remove_reader(settings.name); !removed)
-    return fail(writer_runs && removed.error() == Errc::read_only ? *writer_runs : removed.error());
+    return change.refuse(removed.error());
   const auto closed = log->close();
   return closed ? Exit::ok : fail(closed.error());
 }
@@ -167,8 +187,8 @@ std::string to_text(const NamedPin& pin, const Log& log) {
 void add_pin_commands(Command& varve) {
   Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
   pin.footer(
-      "Only 'list' and --dry-run work on a replica or while a writer is running.\n"
-      "'remove' also works while the writer of a log with named readers is running.\n"
+      "Only 'list' and --dry-run work on a replica.\n"
+      "While a writer is running, changes work only in a log that lets readers store pins.\n"
       "For the readers of a replicated log, use 'varve cluster status' and 'remove-reader'.");
 
   Command& list = pin.add_command("list", "Print each pin with its offset and lag");

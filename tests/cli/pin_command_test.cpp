@@ -37,6 +37,18 @@ TEST_CASE("cli: pin creates, lists, moves and removes pins", "[cli][pin]") {
   CHECK(json_of(run_varve({"pin", "list", dir.path(), "--json"}))["name"] == "outbox");
 }
 
+TEST_CASE("cli: pin move steps a stopped reader over a job while the writer runs", "[cli][pin]") {
+  const LogDir dir;
+  dir.fill(10);
+  varve::Log writer = dir.open();
+  {
+    const varve::Reader worker = writer.open_reader("worker").value();
+    CHECK(run_varve({"pin", "move", dir.path(), "worker", "3"}).exit == locked);
+  }
+  CHECK(run_varve({"pin", "move", dir.path(), "worker", "3"}).exit == ok);
+  CHECK(writer.open_reader("worker").value().next_offset().value == 3);
+}
+
 TEST_CASE("cli: pin remove drops an abandoned reader while the writer runs", "[cli][pin]") {
   const LogDir dir;
   dir.fill(10);
