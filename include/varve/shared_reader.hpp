@@ -38,8 +38,9 @@ class VARVE_EXPORT SharedReader {
   // Returns a copy of the next record, or nullopt if none comes within `timeout`. If there is none,
   // it first commits what done() has not: a position after damage, or one whose commit has failed.
   //
-  // Errors: Errc::corrupt tells one caller of damage, and the next call continues after it. On a
-  // replica, calls return it until the records are repaired, and the position stays before them.
+  // Errors: Errc::corrupt (records are damaged) goes to each thread that calls, and the position
+  // stays before them. A thread that calls again after this error skips them for the whole pool. On
+  // a replica, calls return it until the records are repaired.
   // Errc::closed after stop(), Errc::invalid_argument (the Reader has no name), and those of
   // Reader::next, Reader::wait and Reader::commit.
   Result<std::optional<OwnedRecord>> take(std::chrono::milliseconds timeout);

@@ -96,6 +96,7 @@ class Cursor:
         self._handle = handle
         self._flags = flags
         self._count = 1  # of the next block
+        self._damaged_from: int | None = None  # if the last read has passed damage
         self._lock = threading.RLock()
         self._calls = 0  # that use the handle
         self._waits: set[_loop.Wait] = set()
@@ -119,10 +120,12 @@ class Cursor:
 
     def _read(self, count: int) -> bool:
         start, view = self._rewind(), _BlockPointer()
-        self._count = 1
+        self._count, self._damaged_from = 1, None
         try:
             lib.varve_reader_next_block(self._handle, count, _BYTES_MAX, view)
-        except Error:
+        except Error as error:
+            if error.code == Code.CORRUPT:
+                self._damaged_from = start
             self.block = Block(lib.varve_reader_offset(self._handle))  # behind any damage
             raise
         if view:
@@ -159,8 +162,14 @@ class Cursor:
         self._open()
         self.block.discard()
         lib.varve_reader_seek(self._handle, offset)
-        self.block, self._count = Block(offset), 1
+        self.block, self._count, self._damaged_from = Block(offset), 1, None
         self._wake()
+
+    @property
+    def finished(self) -> int:
+        """What a commit stores by default. It passes damage only once the caller has read on."""
+        damaged_from = self._damaged_from
+        return self.block.offset if damaged_from is None else damaged_from
 
     def commit(self, offset: int) -> None:
         with self._lock:  # so that no other thread's commit replaces it

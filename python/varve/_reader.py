@@ -63,10 +63,12 @@ class Reader:
     def commit(self, offset: int | None = None) -> None:
         """Stores the position of a reader from Log.open_reader. Any thread may call it.
 
-        The position is after the last record that the reader has returned. If records finish later
-        than they are read, pass the offset of the first unfinished one.
+        The position is after the last record that the reader has returned, so after Code.CORRUPT it
+        is before the damage. If records finish later than they are read, pass the offset of the
+        first unfinished one.
         """
-        self._cursor.commit(self.offset if offset is None else _arguments.integer("offset", offset))
+        cursor = self._cursor
+        cursor.commit(cursor.finished if offset is None else _arguments.integer("offset", offset))
 
     def commit_async(self, offset: int | None = None) -> Coroutine[Any, Any, None]:
         """Like commit, but syncs on the loop's executor. A cancelled commit may be stored.
@@ -74,7 +76,7 @@ class Reader:
         It stores the position at this call, also if it is awaited after further reads. Commits
         take effect in the order in which they start, and those that wait share one sync.
         """
-        return self._cursor.commit_async(self.offset if offset is None else offset)
+        return self._cursor.commit_async(self._cursor.finished if offset is None else offset)
 
     def close(self) -> None:
         """Releases the reader and its name, and ends its iteration. It does not commit."""

@@ -18,8 +18,8 @@ class SharedReader:
     """Gives each record to one thread or task, as a job, through `for` or `async for`.
 
     The stored position is the first job that is not done, so that job and all later ones are
-    delivered again when the name is next opened. Code.CORRUPT tells one caller of damage, and the
-    next call continues after it.
+    delivered again when the name is next opened. Each thread or task gets Code.CORRUPT at damage,
+    and the position stays before it. One that then asks for the next job skips it for all.
     """
 
     def __init__(self, log: Log, name: str, *, start: int | None = None, follow: bool = False,
@@ -31,8 +31,9 @@ class SharedReader:
         self._handle = Handle(lib.varve_shared_reader_close)
         self._lock = threading.RLock()
         self._calls = 0  # that use the handle
-        self._closed = False
+        self._stopped = self._closed = False
         self._waits: set[_loop.Wait] = set()
+        self._damage: tuple[Error, set[object]] | None = None  # and the tasks that have got it
         lib.varve_shared_reader_open(
             log._log, *_arguments.named_reader(name, start, durable, expire_after_ms, ack),
             self._handle.pointer)
@@ -56,7 +57,7 @@ class SharedReader:
             with completions.expect() as wait:
                 self._waits.add(wait)  # first, so that no stop is missed
                 try:
-                    if (job := self._take(0)) or (seconds := deadline.seconds_left()) == 0:
+                    if (job := self._take_in_task()) or (seconds := deadline.seconds_left()) == 0:
                         return job
                     with self._use() as handle:
                         lib.varve_completions_watch_shared_reader(completions.handle, wait.tag,
@@ -85,6 +86,7 @@ class SharedReader:
 
     def stop(self) -> None:
         """Ends all iterations and waits. Jobs that were taken can still be marked as done."""
+        self._stopped = True
         with self._use(if_closed=True) as handle:
             lib.varve_shared_reader_stop(handle)
         for wait in self._waits.copy():
@@ -118,6 +120,21 @@ class SharedReader:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _take_in_task(self) -> StoredRecord | None:
+        """The library tells callers apart by their threads, but the tasks of a loop share one."""
+        import asyncio
+        task = asyncio.current_task()
+        if (damage := self._damage) and task not in damage[1] and not self._stopped:
+            damage[1].add(task)
+            raise damage[0]
+        self._damage = None
+        try:
+            return self._take(0)
+        except Error as error:
+            if error.damaged_offsets is not None:
+                self._damage = error, {task}
+            raise
 
     def _take(self, wait_ms: int) -> StoredRecord | None:
         job = POINTER(_native.RecordView)()

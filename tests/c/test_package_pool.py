@@ -72,13 +72,28 @@ class Pool(Case):
             log.append("job")
             self.assertEqual(jobs.take().offset, 0)
 
-    def test_the_pool_of_the_guide_resumes_and_passes_damage(self):
+    def test_the_pool_of_the_guide_resumes(self):
         program = guide_program("A pool of workers")
-        self.damaged_log().close()
-        (self.folder / "damaged").rename(self.folder / "photos")
-        lines = self.run_python(program).splitlines()
-        self.assertEqual((len(lines), sum(line.startswith("skipped") for line in lines)), (53, 1))
-        self.assertEqual(self.run_python(program), "62 b'resize photo-1'\n63 b'resize photo-2'\n")
+        self.assertEqual(self.run_python(program), "0 b'resize photo-1'\n1 b'resize photo-2'\n")
+        self.assertEqual(self.run_python(program), "2 b'resize photo-1'\n3 b'resize photo-2'\n")
+
+    def test_only_a_task_that_has_met_damage_passes_it(self):
+        log = self.damaged_log()
+
+        async def work(jobs, goes_on):
+            with self.fails(Code.CORRUPT):
+                async for job in jobs:
+                    jobs.done(job.offset)
+            return await jobs.take_async() if goes_on else None
+
+        async def run(jobs):
+            await asyncio.gather(*(work(jobs, False) for _ in range(4)))
+            self.assertEqual(log.readers()["pool"].offset, 30)
+            jobs.done((await work(jobs, True)).offset)
+
+        with SharedReader(log, "pool", ack="os") as jobs:
+            asyncio.run(run(jobs))
+        self.assertEqual(log.readers()["pool"].offset, 41)
 
     def test_async_commits_keep_their_order_and_are_merged(self):
         log = self.open()

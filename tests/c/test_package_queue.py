@@ -107,6 +107,7 @@ class Queue(Case):
             with self.fails(Code.CORRUPT):
                 for _ in worker:
                     worker.commit()
+            worker.commit()  # as in a `finally`
             self.assertEqual(log.readers()["worker"].offset, 30)
             self.assertEqual(next(worker).offset, 40)
             worker.commit()

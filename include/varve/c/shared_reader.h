@@ -27,8 +27,9 @@ void varve_shared_reader_close(varve_shared_reader* reader);
  * varve_job_free. If there is no record yet, waits up to `timeout_ms`, without a limit if that is
  * negative, and then returns VARVE_END.
  *
- * Errors: CORRUPT (one caller learns of the damage, and the next call continues after it), CLOSED
- * (also after varve_shared_reader_stop), and those of varve_reader_next and varve_reader_commit.
+ * Errors: CORRUPT (each thread learns of the damage, and one that then calls again skips it for the
+ * whole pool), CLOSED (also after varve_shared_reader_stop), and those of varve_reader_next and
+ * varve_reader_commit.
  * After -ENOMEM a job may have been taken, which then stays unfinished. */
 int varve_shared_reader_take(varve_shared_reader* reader, int64_t timeout_ms,
                              const varve_record_view** job);

@@ -4,8 +4,10 @@
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "read/reader_impl.hpp"
@@ -51,11 +53,20 @@ struct SharedReader::Impl {
     std::condition_variable& next_;
   };
 
+  // Damage that the Reader has passed. Neither a job nor the position goes beyond it, until a thread
+  // that has received the error asks for the next job.
+  struct Damage {
+    Error error;
+    Offset from;
+    std::set<std::thread::id> told{};
+  };
+
   explicit Impl(Reader from) : reader(std::move(from)), committed(reader.next_offset()) {}
 
   bool is_here() const noexcept { return process == detail::process_generation(); }
   Offset position() const {
-    return unfinished.empty() ? reader.next_offset() : *unfinished.begin();
+    if (!unfinished.empty()) return *unfinished.begin();
+    return damage ? damage->from : reader.next_offset();
   }
 
   // Other replicas have the damaged records, and would delete them after a commit beyond them.
@@ -72,7 +83,15 @@ struct SharedReader::Impl {
                         [this] { return stopped.load(); });
   }
 
+  Error tell_damage() {
+    Error error = damage->error;  // first, because it may throw
+    damage->told.insert(std::this_thread::get_id());
+    return error;
+  }
+
   Result<std::optional<OwnedRecord>> read() {
+    if (damage && !damage->told.contains(std::this_thread::get_id())) return tell_damage();
+    damage.reset();
     // If the copy cannot be made, the record must be read again.
     struct Undo {
       Reader& of;
@@ -82,8 +101,13 @@ struct SharedReader::Impl {
       }
     };
     const Offset from = reader.next_offset();
-    const auto next = reader.next();
-    if (awaits_repair(next)) reader.seek(from);
+    auto next = reader.next();
+    if (awaits_repair(next)) {
+      reader.seek(from);
+    } else if (!next.has_value() && reader.next_offset() > from && next.error() == Errc::corrupt) {
+      damage.emplace(Damage{std::move(next).error(), from});
+      return tell_damage();
+    }
     VARVE_TRY_ASSIGN(const auto record, next);
     if (!record) return std::optional<OwnedRecord>();
     Undo undo{reader, record->offset};
@@ -129,6 +153,7 @@ struct SharedReader::Impl {
   std::condition_variable may_commit;
   Reader reader;
   std::set<Offset> unfinished;
+  std::optional<Damage> damage;
   Offset committed;
   int takers = 0;
   int committers = 0;
