@@ -28,11 +28,7 @@ void work(const char* path) {
   while (worker.wait(1h).value()) {
     for (const varve::RecordView& job : worker)
       std::cout << job.offset << ' ' << varve::text(job.value.value()) << std::endl;
-    if (const auto status = worker.status(); !status) {
-      if (!status.error().damaged_offsets()) status.value();
-      std::cerr << "skipped: " << status.error().message() << '\n';
-    }
-    worker.commit(worker.next_offset()).value();
+    worker.commit().value();  // also reports an error that has ended the loop
   }
 }
 

@@ -22,13 +22,10 @@ void handle(const varve::OwnedRecord& job) {
 varve::Error work(varve::SharedReader& jobs) {
   for (;;) {
     const auto job = jobs.take(1h);
-    if (!job.has_value()) {
-      if (!job.error().damaged_offsets()) return job.error();
-      std::cerr << "skipped: " + job.error().message() + '\n';
-    } else if (*job) {
-      handle(**job);
-      if (const auto done = jobs.done((*job)->offset); !done) return done.error();
-    }
+    if (!job.has_value()) return job.error();
+    if (!*job) continue;
+    handle(**job);
+    if (const auto done = jobs.done((*job)->offset); !done) return done.error();
   }
 }
 

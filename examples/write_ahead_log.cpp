@@ -24,14 +24,10 @@ int main(int argc, char** argv) try {
     for (std::string key; words >> key;) words >> table[key];
     return varve::Result<void>();
   };
-  const auto report = [](const varve::Error& damage) {
-    std::cerr << "skipped: " << damage.message() << '\n';
-    return true;
-  };
 
   const char* const path = argc > 1 ? argv[1] : "table";
   auto log = varve::Log::open(path, {.checkpoint_reserve_bytes = 1 << 20}).value();
-  varve::replay_now(log, restore, apply, {.on_damage = report}).value();
+  varve::replay_now(log, restore, apply).value();
   for (std::string key, value; std::cin >> key >> value;) {
     if (varve::checkpoint_due(log)) log.checkpoint(log.end_offset(), save).value();
     log.append({.key = varve::bytes(key), .value = varve::bytes(value)}).value();

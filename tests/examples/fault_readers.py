@@ -96,16 +96,14 @@ def pool_kills(pool: str, queue: str, directory: Path) -> None:
 
 
 def pool_damage(pool: str, queue: str, directory: Path) -> None:
-    """The queue's own worker must pass it too."""
+    """The queue's own worker must stop there too."""
     log = directory / "log"
     with running(queue, log, "produce", jobs=[f"job-{i}".ljust(5000) for i in range(40)]) as writer:
         assert writer.wait() == 0
     damage(log, lambda data: data.index(b"job-5 "))
-    for command in ([pool, log], [queue, log, "work"]):
-        with running(*command) as workers:
-            lines = read_until(workers, lambda new: len(new) == 39)
-            assert sorted(dict(lines)) == [offset for offset in range(40) if offset != 5]
-            assert workers.stderr and workers.stderr.readline().startswith("skipped: ")
+    for command in ([pool, log], [queue, log, "work"]) * 2:
+        lines, errors = finish(*command, status=1)
+        assert "[5, 6) are lost" in errors and all(offset < 5 for offset, _ in lines)
 
 
 def pool_full_disk(pool: str, queue: str, directory: Path) -> None:

@@ -72,8 +72,8 @@ class Table:
         assert list(self.log.glob("*.checkpoint")), "no checkpoint was due"
         run(self.program, self.log, ["before 1", "lost damaged", "after 1"])
         damage(self.log, b"damaged")
-        found, errors = self.read()
-        assert found == self.expected | {"before": "1", "after": "1"} and "skipped" in errors
+        lines, errors, status = run(self.program, self.log, [])
+        assert status == 1 and "are lost" in errors and not lines
 
     def full(self, rng):
         """It writes the disk's size several times, and reports what another program takes."""
