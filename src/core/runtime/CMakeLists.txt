@@ -18,4 +18,5 @@ target_sources(
   open_segments.cpp
   process.cpp
   result.cpp
-  service_thread.cpp)
+  service_thread.cpp
+  thread_exit.cpp)

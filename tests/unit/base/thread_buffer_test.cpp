@@ -1,6 +1,7 @@
 #include "varve/detail/base/thread_buffer.hpp"
 
 #include <cstddef>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -29,6 +30,18 @@ TEST_CASE("thread buffer: one taken while another is in use does not count for e
   });
   another.join();
   CHECK(kept >= size);
+}
+
+TEST_CASE("thread buffer: a thread that ends frees what it kept", "[thread-buffer]") {
+  using Buffer = ThreadBuffer<std::vector<std::shared_ptr<int>>>;
+  const auto shared = std::make_shared<int>();
+  long owners = 0;
+  std::thread([&] {
+    Buffer()->push_back(shared);
+    owners = shared.use_count();
+  }).join();
+  CHECK(owners == 2);
+  CHECK(shared.use_count() == 1);
 }
 
 }  // namespace

@@ -3,7 +3,11 @@
 
 #include <atomic>
 #include <cstddef>
+#include <new>
 #include <utility>
+
+#include "varve/detail/base/service_thread.hpp"
+#include "varve/detail/base/thread_exit.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -16,15 +20,15 @@ namespace varve::inline v0::detail {
 template <class T>
 class ThreadBuffer {
  public:
-  ThreadBuffer() : value_(ended ? T() : std::exchange(place.value, T())) {
+  ThreadBuffer() : value_(place.value ? std::exchange(*place.value, T()) : T()) {
     give_up(counted_bytes(value_));
   }
   ThreadBuffer(const ThreadBuffer&) = delete;
   ThreadBuffer& operator=(const ThreadBuffer&) = delete;
   ~ThreadBuffer() {
-    if (ended || !may_keep(counted_bytes(value_))) return;
-    give_up(counted_bytes(place.value));  // an append within this one left that
-    place.value = std::move(value_);
+    if ((!place.value && !make_place()) || !may_keep(counted_bytes(value_))) return;
+    give_up(counted_bytes(*place.value));  // an append within this one left that
+    *place.value = std::move(value_);
   }
 
   T& operator*() noexcept { return value_; }
@@ -58,17 +62,28 @@ class ThreadBuffer {
     if (bytes != 0) kept_bytes.fetch_sub(bytes, std::memory_order_relaxed);
   }
 
-  struct Place {
-    T value{};
-    ~Place() {
-      give_up(counted_bytes(value));
-      ended = true;
-    }
+  [[gnu::noinline]] static bool make_place() noexcept {
+    if (place.has_ended || !at_thread_exit(place.exit)) return false;
+    // This template may have been compiled into a plugin.
+    if (!is_used.exchange(true)) stay_loaded(&is_used);
+    place.value = ::new (static_cast<void*>(place.storage)) T();
+    return true;
+  }
+  static void end_place() noexcept {
+    place.has_ended = true;
+    give_up(counted_bytes(*place.value));
+    std::exchange(place.value, nullptr)->~T();
+  }
+
+  struct Place {  // has no destructor; see thread_exit.hpp
+    ThreadExit exit{&end_place};
+    T* value = nullptr;
+    bool has_ended = false;
+    alignas(T) std::byte storage[sizeof(T)]{};
   };
   static inline constinit std::atomic<std::size_t> kept_bytes{0};  // by all threads
-  // Has no destructor, so it can be read until the very end.
-  static inline thread_local constinit bool ended = false;
-  static inline thread_local Place place{};
+  static inline constinit std::atomic<bool> is_used{false};
+  static inline thread_local constinit Place place{};
 
   T value_;
 };
