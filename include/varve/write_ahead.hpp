@@ -14,7 +14,8 @@
 namespace varve::inline v0 {
 
 struct ReplayOptions {
-  // The state already includes the records below this offset. With 0, any checkpoint is restored.
+  // The state already includes the records below this offset. With 0 it has none: any checkpoint is
+  // restored, and a log without one is replayed from replay_start().
   Offset from{};
 
   // Gets the Errc::corrupt of unreadable records; see Error::damaged_offsets(). If it returns true,
@@ -36,6 +37,11 @@ struct ReplayOptions {
 VARVE_EXPORT Result<Offset> replay_now(const Log& log, const RestoreHandler& restore,
                                        const RecordHandler& apply,
                                        const ReplayOptions& options = {});
+
+// Where the replay of an empty state begins if there is no checkpoint: at Options::first_offset, as
+// long as the log has never deleted a record. Otherwise this returns 0, so that reading fails
+// instead of missing records. Any thread.
+VARVE_EXPORT Offset replay_start(const Log& log) noexcept;
 
 // Whether the application should store a checkpoint before its next append. That is so if the
 // records after the last checkpoint take

@@ -15,7 +15,7 @@ ACKS = {"disk": 0, "os": 1}
 KEEP_NONE = FROM_START = 2**64 - 1
 KEEP_EXPIRY = -1
 HAS_TIMESTAMP = 1
-READ_DURABLE, COMMIT_OS = 1, 256
+READ_DURABLE, READ_ACKNOWLEDGED, COMMIT_OS = 1, 4, 256
 EXPECT_END, EXPECT_EPOCH = 1, 2
 COMPACT_DRY_RUN = 1
 NO_ROOM = (Code.FULL, Code.NO_SPACE)
@@ -152,6 +152,7 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "checkpoint_close": [None, c_void_p],
     "checkpoint_offset": [c_uint64, c_void_p],
     "checkpoint_next": [c_int, c_void_p, POINTER(BytesView)],
+    "replay_start": [c_uint64, c_void_p],
     "checkpoint_due": [ctypes.c_uint, c_void_p, c_uint64],  # not a status
     "value_store": [c_int, c_void_p, c_char_p, Bytes],
     "value_load": [c_int, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(c_size_t)],

@@ -30,6 +30,8 @@ def replay_now(log: Log, restore: Callable[[bytes], object],
             offset = checkpoint.offset
         elif overtaken:
             raise overtaken
+        elif not offset:
+            offset = lib.varve_replay_start(log._log)
         del checkpoint  # it may be large
         offset, overtaken = _apply_records(log, offset, apply, on_damage)
         if not overtaken:

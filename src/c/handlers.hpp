@@ -15,11 +15,13 @@ class RecordCall {
  public:
   RecordCall(varve_record_handler handle, void* context) : handle_(handle), context_(context) {}
 
-  bool operator()(const RecordView& record) {
+  bool operator()(const RecordView& record) { return status_for(record) == VARVE_OK; }
+
+  int status_for(const RecordView& record) {
     varve_record_view view{};
     show(record, view);
     show_headers(record, headers_, view);
-    return handle_(context_, &view) == VARVE_OK;
+    return handle_(context_, &view);
   }
 
  private:

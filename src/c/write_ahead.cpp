@@ -25,11 +25,22 @@ VARVE_C_EXPORT int varve_replay_now(const varve_log* log, uint64_t from,
     const auto restore_state = [&](varve::CheckpointReader& reader) {
       return c::call_restore(restore, context, reader);
     };
-    const auto end =
-        varve::replay_now(log->log, restore_state, c::RecordCall(apply, context), options);
-    if (end && reached != nullptr) *reached = end->value;
+    c::RecordCall call(apply, context);
+    int applied = VARVE_OK;
+    const auto apply_record = [&](const varve::RecordView& record) {
+      applied = call.status_for(record);
+      return applied == VARVE_OK;
+    };
+    const auto end = varve::replay_now(log->log, restore_state, apply_record, options);
+    const bool has_failed = applied != VARVE_OK && applied != VARVE_END;
+    if (end && reached != nullptr) *reached = end->value - (has_failed ? 1 : 0);
+    if (has_failed) return c::status_of(c::result_of(applied, "apply"));
     return c::status_of(end);
   });
+}
+
+VARVE_C_EXPORT uint64_t varve_replay_start(const varve_log* log) {
+  return log == nullptr ? 0 : varve::replay_start(log->log).value;
 }
 
 VARVE_C_EXPORT int varve_checkpoint_due(const varve_log* log, uint64_t bytes_min) {

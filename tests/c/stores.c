@@ -2,9 +2,14 @@
 #include "support.h"
 #include "write_ahead.inc"
 
+static int skip(void* count, uint64_t begin, uint64_t end) {
+  (void)count;
+  return begin < end && strstr(varve_last_error(), "are lost") ? VARVE_OK : VARVE_END;
+}
+
 static uint64_t count_in(varve_log* log) {
   uint64_t count = 0;
-  OK(varve_replay_now(log, 0, restore, apply, report, &count, NULL));
+  OK(varve_replay_now(log, 0, restore, apply, skip, &count, NULL));
   return count;
 }
 
@@ -38,6 +43,25 @@ static void a_replay_passes_damage_only_with_a_handler(void) {
   log = open_log(NULL);
   CHECK(varve_replay_now(log, 0, restore, apply, NULL, &count, NULL) == VARVE_ERROR_CORRUPT);
   CHECK(count_in(log) < 500 && count_in(log) > 490);
+  OK(varve_close(log));
+}
+
+static int answer_at_two(void* status, const varve_record_view* record) {
+  return record->offset == 2 ? *(int*)status : VARVE_OK;
+}
+
+static void a_replay_returns_the_error_of_apply(void) {
+  varve_log* log = open_log("first_offset=1");
+  uint64_t count = 0;
+  uint64_t reached = 0;
+  while (count < 3) OK(add_one(log, &count));
+  CHECK(varve_replay_start(log) == 1 && varve_replay_start(NULL) == 0 && count_in(log) == 3);
+  int status = VARVE_ERROR_NO_SPACE;
+  CHECK(varve_replay_now(log, 0, restore, answer_at_two, NULL, &status, &reached) == status);
+  CHECK(reached == 2 && strstr(varve_last_error(), "apply"));
+  status = VARVE_END;
+  OK(varve_replay_now(log, 0, restore, answer_at_two, NULL, &status, &reached));
+  CHECK(reached == 3);
   OK(varve_close(log));
 }
 
@@ -79,9 +103,8 @@ static void a_sync_reports_to_its_handler(void) {
 }
 
 static const struct test_case cases[] = {
-    CASE(the_guide_counts_across_checkpoints),
-    CASE(a_replay_passes_damage_only_with_a_handler),
-    CASE(a_value_outlives_a_restart),
+    CASE(the_guide_counts_across_checkpoints), CASE(a_replay_passes_damage_only_with_a_handler),
+    CASE(a_replay_returns_the_error_of_apply), CASE(a_value_outlives_a_restart),
     CASE(a_sync_reports_to_its_handler),
 };
 

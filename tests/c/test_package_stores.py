@@ -51,6 +51,15 @@ class WriteAhead(Case):
                                lambda record: record.offset or log.checkpoint(199, "late"))
         self.assertEqual((end, states), (200, [b"late"]))
 
+    def test_a_replay_begins_at_the_first_offset_until_records_are_deleted(self):
+        log = self.open(first_offset=1)
+        self.assertEqual(replayed(log), (1, []))
+        log.append_batch(["a", "b"])
+        self.assertEqual(replayed(log), (3, [1, 2]))
+        log.truncate_prefix(2)
+        with self.fails(Code.OFFSET_OUT_OF_RANGE):
+            replayed(log)
+
     def test_damage_raises_unless_it_has_a_handler(self):
         log, lost = self.damaged_log(), []
         with self.fails(Code.CORRUPT):
@@ -60,6 +69,16 @@ class WriteAhead(Case):
 
 
 class LogStore(Case):
+    def test_syncs_wait_while_the_queue_is_full(self):
+        log = self.open(async_bytes_max=1024)
+        log.append("entry", ack="os")
+
+        async def run():
+            await asyncio.gather(*(varve.sync_async(log) for _ in range(200)))
+
+        asyncio.run(run())
+        self.assertEqual(log.durable_offset, 1)
+
     def test_the_guide_runs(self):
         self.assertEqual(self.run_python(program_of("raft-store.md")), "b'7 node-2' 1 1\n")
 

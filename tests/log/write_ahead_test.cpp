@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <string>
 
@@ -44,6 +45,28 @@ Error fill_disk(Log& log) {
       return appended.error();
     }
   }
+}
+
+TEST_CASE("replay: begins at the first offset until records are missing", "[write_ahead]") {
+  const FaultyDisk disk = make_faulty_disk();
+  Options options = small_log();
+  options.first_offset = {1};
+  Log log = open_log(disk, options);
+  Replayed replayed;
+  CHECK(replayed.run(log).value() == Offset{1});
+  SECTION("deleted records") {
+    REQUIRE((append_text(log, "undone") && log.truncate_suffix({1})));
+    REQUIRE((append_text(log, "a", {}) && append_text(log, "b", {})));
+    const FaultyDisk crashed = copy_after_power_loss(*disk, {.keep = 0});
+    CHECK((replayed.run(open_log(crashed, read_only())) && replayed.calls == " 1 2"));
+    CHECK((replayed.run(open_log(crashed)) && replayed.calls == " 1 2"));
+    const auto restore = [](CheckpointReader&) { return Result<void>(); };
+    const auto apply = [](const RecordView&) { return true; };
+    CHECK(log.replay({0}, restore, apply).value().wait({2}, std::chrono::minutes(1)));
+    REQUIRE(log.truncate_prefix({GENERATE(2U, 3U)}));
+  }
+  SECTION("skipped offsets") { REQUIRE(log.skip_to({500})); }
+  CHECK(fails_with(replayed.run(log), Errc::offset_out_of_range));
 }
 
 // Returns how many KiB of records that took.

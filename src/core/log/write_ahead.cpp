@@ -93,6 +93,8 @@ Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const R
       VARVE_TRY(restore(*checkpoint));
     } else if (overtaken) {
       return *overtaken;
+    } else if (next == Offset{0}) {
+      next = replay_start(log);
     }
     checkpoint.reset();  // a replaced file keeps its disk space while it is open
     const auto applied = apply_records(log, next, apply, options);
@@ -100,6 +102,21 @@ Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const R
     if (applied.error() != Errc::offset_out_of_range) return applied.error();
     overtaken = applied.error();
   }
+}
+
+// Sequences count the frames since the log's creation, also deleted ones.
+Offset replay_start(const Log& log) noexcept {
+  const auto version = LogAccess::impl(log).core->current.get();
+  const SegmentList& list = *version->segments;
+  const ManifestFacts& facts = *version->facts;
+  const auto begins_at = [&](std::uint64_t offset, std::uint64_t sequence) {
+    return Offset{!facts.replicated && sequence == 0 && offset == facts.start_offset ? offset : 0};
+  };
+  if (!list.sealed.empty())
+    return begins_at(list.sealed.front().base_offset, list.sealed.front().base_sequence);
+  if (list.active)
+    return begins_at(list.active->segment.meta().base_offset, list.active->base_sequence);
+  return begins_at(facts.next_offset, facts.next_sequence);
 }
 
 bool checkpoint_due(const Log& log, std::uint64_t bytes_min) noexcept {

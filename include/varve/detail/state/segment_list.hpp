@@ -17,6 +17,7 @@ class SegmentWriter;
 struct ActiveView {
   Segment segment{};
   std::shared_ptr<const SegmentWriter> writer{};  // null: another process has it
+  std::uint64_t base_sequence = 0;
 };
 
 // An immutable list: sealed segments in order, then the active one, if there is one.

@@ -104,6 +104,8 @@ inline VersionEdit truncate_edit(const LogVersion& version, const PausedEnd& pau
   });
   VersionEdit edit = keep_segments_edit(version, paused, static_cast<std::size_t>(whole));
   edit.end->next_offset = new_end;
+  if (!all.empty() && all.front().base_offset == new_end)
+    edit.end->next_sequence = all.front().base_sequence;
   edit.epoch = paused.epoch + 1;
   if (!kept.empty()) {
     if (kept.front().id != edit.removed.front().id) edit.replaced = {edit.removed.front()};
@@ -120,6 +122,8 @@ inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paus
                                 const std::optional<CheckpointMeta>& checkpoint) {
   VersionEdit edit = keep_segments_edit(version, paused, 0);
   edit.start = edit.end->next_offset = start;
+  // Sequence 0 says that the log begins where it was created; see replay_start().
+  edit.end->next_sequence = std::max<std::uint64_t>(edit.end->next_sequence, 1);
   edit.checkpoint.emplace(checkpoint);
   return edit;
 }

@@ -38,7 +38,7 @@ inline bool is_conflict(const Error& error) noexcept {
 }
 
 inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept {
-  return {writer->segment(), writer};
+  return {writer->segment(), writer, writer->meta(false).base_sequence};
 }
 
 // Thread-safe.
