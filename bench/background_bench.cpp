@@ -67,10 +67,10 @@ struct Case {
 std::uint64_t take_snapshots(varve::Log& log, const Directory& directory,
                              const std::atomic<bool>& over) {
   std::uint64_t taken = 0;
-  // Removing them would be the benchmark's own load.
+  // Removing them would be the benchmark's own load, and copies would fill the disk.
   for (; !over; ++taken) {
     const std::string name = "snapshot" + std::to_string(taken);
-    log.snapshot(directory / name.c_str()).value();
+    log.snapshot(directory / name.c_str(), {.share = true, .verify = false}).value();
   }
   return taken;
 }

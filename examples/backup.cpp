@@ -43,22 +43,18 @@ int main(int argc, char** argv) {
       return fail(offset.error());
   }
 
-  // Appends may go on meanwhile. The snapshot is a log of its own, in a directory that must be
+  // Appends may go on meanwhile. The snapshot is a verified copy, in a directory that must be
   // empty or missing.
   const std::string backup = directory + ".at-" + std::to_string(log->end_offset().value);
   const auto taken = log->snapshot(backup);
   if (!taken) return fail(taken.error());
   std::cout << backup << " has " << taken->offsets.size() << " records\n";
 
-  // Damage is in the report; an error says that the log could not be read at all.
-  const auto verified = varve::verify(backup);
-  if (!verified) return fail(verified.error());
-  if (!verified->intact()) return 1;
-
   const std::string restored = backup + ".restored";
   if (auto report = varve::restore(backup, restored); !report) return fail(report.error());
 
   if (!spoil(std::filesystem::path(restored) / log->segments().front().file)) return 1;
+  // Damage is in the report; an error says that the log could not be read at all.
   const auto damaged = varve::verify(restored);
   if (!damaged) return fail(damaged.error());
   for (const varve::Damage& damage : damaged->damage)

@@ -26,12 +26,13 @@ struct KeyUsage {
   std::uint64_t records = 0;  // includes removed records that are still in a segment
   OffsetRange offsets{};      // from the first of them to the last; empty if there are none
   bool checkpoint = false;    // whether the checkpoint uses the key
+  bool values = false;        // whether the values do; see values.hpp
   friend bool operator==(const KeyUsage&, const KeyUsage&) = default;
 };
 
-// Authenticated encryption of record batches and checkpoints: see Options::cipher. A message must
-// name its key and carry its nonce. The members may be called from any number of threads at once,
-// and throw nothing but std::bad_alloc. Inputs and outputs do not overlap.
+// Authenticated encryption of record batches, checkpoints and values: see Options::cipher. A message
+// must name its key and carry its nonce. The members may be called from any number of threads at
+// once, and throw nothing but std::bad_alloc. Inputs and outputs do not overlap.
 class Cipher {
  public:
   static constexpr std::size_t overhead_bytes_max = 64;
@@ -46,7 +47,7 @@ class Cipher {
   virtual std::size_t overhead_bytes() const noexcept = 0;
 
   // False: appends and checkpoints are stored in plain text. Encrypted records that compaction or
-  // truncation rewrites are still encrypted again. Constant.
+  // truncation rewrites are still encrypted again, and so are values until none is left. Constant.
   virtual bool encrypts_new_data() const noexcept { return true; }
 
   // Fills `message`, which has plain.size() + overhead_bytes() bytes. `associated` is authenticated,

@@ -339,14 +339,14 @@ class VARVE_EXPORT Log {
   // The keys of the data that is stored now, in order of their ids. Reads the whole log. Errors:
   // Errc::invalid_argument (Options::cipher names no keys), Errc::corrupt, or as key_names().
   Result<std::vector<KeyUsage>> key_usage() const;
-  // Durably encrypts the records and the checkpoint that use key `id` with the current key. Appends
-  // and reads go on. An error or a crash loses nothing, and the next call continues. Errors:
+  // Durably encrypts the records, checkpoint and values that use key `id` with the current key.
+  // Appends and reads go on. An error or crash loses nothing, and the next call continues. Errors:
   // Errc::invalid_argument (the key is current or unknown), EBUSY (a replica cannot rewrite its
   // newest records yet; the context says why), or those of key_usage() and compact().
   Result<void> retire_key(std::uint32_t id);
 
   // Writes a copy of this log, with every record appended before the call, to `directory`, which
-  // must be empty and is created if it is missing. The copy is a log of its own. Makes those
+  // must be empty and is created if it is missing. The copy is a verified log. Makes those
   // records durable here first, and holds back Options::retention until it is done. Appends go on.
   // Works on a read-only log, too. Details and errors: snapshot.hpp.
   Result<SnapshotReport> snapshot(const std::filesystem::path& directory,

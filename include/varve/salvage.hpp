@@ -32,7 +32,7 @@ struct SalvageReport {
 // again. A torn tail that only Recovery::fail_on_any_damage refuses needs no salvage: see there.
 //
 // An intact checkpoint is kept. A damaged one is renamed like a copy and reported as lost, and the
-// log continues without it.
+// log continues without it. So it does without values that are damaged or missing.
 //
 // Needs the storage's lock (Errc::locked). Never deletes a copy: that is for people to do.
 VARVE_EXPORT Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress = {});

@@ -14,18 +14,27 @@
 
 namespace varve::inline v0 {
 
+// The epoch that a copy gives to new records.
+enum class CopyEpoch : std::uint8_t {
+  // Its first writer skips a large random number of epochs. So (epoch, offset) tells its records
+  // from those that the original, or another copy, has stored at the same offsets.
+  unique,
+  // The original's plus 1. For a program that identifies records by other means, as a broker does.
+  next,
+};
+
 struct SnapshotOptions {
-  // Hard-link sealed segments that never change again instead of copying them, if the storage can:
-  // that is instant and takes no space. Both names then stand for the same bytes, so damage to one
-  // is damage to both. They also share owner and mode: chown of the copy is chown of the log.
-  bool share = true;
+  // Hard-link sealed segments and the checkpoint instead of copying them, if the storage can. That
+  // takes no space, but both names stand for the same bytes, so damage to one is damage to both.
+  // They also share owner and mode: chown of the copy is chown of the log.
+  bool share = false;
 
-  // The share of the time that copying may take, in percent (1 to 100). It pauses in between, so
-  // that appends get the disk.
-  std::uint32_t time_percent = 25;
+  // The share of the time that the work may take, in percent (1 to 100). It pauses in between, so
+  // that appends get the disk. nullopt: 25 if the log has a running writer, and otherwise 100.
+  std::optional<std::uint32_t> time_percent{};
 
-  // Bytes put in place, of all there are. Must not call snapshot(), tick() or compact() of the same
-  // log, which would wait for each other for ever.
+  // Bytes done, of all there are; first for the copy, and then for its verification. Must not call
+  // snapshot(), tick() or compact() of the same log, which would wait for each other for ever.
   Progress progress{};
 
   // Hears how it went; borrowed during the call. Null: of a log that is open, Options::logger does.
@@ -40,6 +49,12 @@ struct SnapshotOptions {
   // empty or the log does not hold all of it. Such a snapshot has no named pins, values or
   // checkpoint. nullopt: the whole log.
   std::optional<OffsetRange> offsets{};
+
+  // Check every byte of the copy, as verify() does. False: sealed segments and the checkpoint are
+  // taken unread, with any damage that they have.
+  bool verify = true;
+
+  CopyEpoch epoch = CopyEpoch::unique;
 };
 
 struct RestoreOptions {
@@ -48,6 +63,8 @@ struct RestoreOptions {
 
   // The mode of the restored files if the target is a directory: see Options::file_mode.
   std::optional<std::uint32_t> file_mode{};
+
+  CopyEpoch epoch = CopyEpoch::unique;
 };
 
 struct SnapshotReport {
@@ -58,16 +75,14 @@ struct SnapshotReport {
   std::uint64_t bytes_copied = 0;  // what was not shared
 };
 
-// Makes `to`, which must be empty (hidden entries are ignored), a log with the records that can be read in `from` now; it is
-// durable, closed properly, has the same log id, and a new epoch for what it may be given itself.
-// Changes nothing in `from`, and works beside a writer, who does not wait for it; what that
-// truncates meanwhile may be left out. See Log::snapshot for a log that is open.
+// Makes `to`, which must be empty (hidden entries are ignored), a log with the records that can be
+// read in `from` now, and with its checkpoint, pins and values. The copy is verified, durable and
+// closed properly. Changes nothing in `from`, and works beside a writer, who does not wait for it;
+// what that truncates meanwhile may be left out. Segments that another process removes during the
+// copy take disk space until it is done. See Log::snapshot for a log that is open.
 //
-// Sealed segments and the checkpoint are taken unread: verify() tells whether one has gone bad.
-// Those that another process removes while they are copied take room until that is done.
-//
-// Errors: Errc::corrupt (the tail is damaged, or a segment missing, too short or another's), EAGAIN
-// (a writer replaced segments whenever they were looked for), ENOTEMPTY, Errc::locked,
+// Errors: Errc::corrupt (the log or its copy is damaged), EAGAIN (a writer replaced segments
+// whenever they were looked for), ENOTEMPTY, Errc::locked,
 // Errc::no_space or the system's own; `to` is then as empty as it was, but for its lock and what
 // could not be removed. A snapshot that was interrupted has no manifest, and is refused as a log.
 VARVE_EXPORT Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,

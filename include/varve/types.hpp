@@ -119,10 +119,9 @@ struct Position {
   }
 };
 
-// The reign in which a record was written. It rises when the log recovers from a crash (offsets
-// that were handed out but never became durable may then be handed out again) when its suffix
-// is truncated, and when leadership changes, so (epoch, offset) names a record for ever where offset alone might not. But a log that
-// was restored from a backup may give new records names that the original gave to others since.
+// Identifies a record together with its offset. The epoch rises whenever offsets may be assigned
+// again: after a crash, a suffix truncation or a change of leader, and by a large random step in a
+// backup or restored log. A record keeps its epoch in every copy.
 struct Epoch {
   std::uint32_t value = 0;
 

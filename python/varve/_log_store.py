@@ -12,7 +12,7 @@ def store_value(log: Log, name: str, value: Data | None) -> None:
     """Durably replaces a small value, such as a vote, usually with one sync. None removes it.
 
     After a crash the log has the earlier value or the new one. All values of a log may take 1 MiB
-    together. They are independent of its records, and are not encrypted.
+    together. They are independent of its records, and are encrypted if the log has keys.
     """
     lib.varve_value_store(log._log, _arguments.text(name), _arguments.data(value))
 

@@ -11,7 +11,8 @@ VARVE_C_EXPORT int varve_key_usage(const varve_log* log, uint32_t id, uint64_t* 
     if (!all) return c::fail(all.error());
     *uses = 0;
     for (const varve::KeyUsage& usage : *all)
-      if (usage.key.id == id) *uses += usage.records + (usage.checkpoint ? 1 : 0);
+      if (usage.key.id == id)
+        *uses += usage.records + (usage.checkpoint ? 1 : 0) + (usage.values ? 1 : 0);
     return VARVE_OK;
   });
 }

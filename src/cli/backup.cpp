@@ -42,7 +42,7 @@ Exit run_backup(const CopyCommand& command) {
   }
   if (const auto exit = copy_if_broker(command)) return *exit;
   return run(command, "backing up", [&](const Progress& progress) {
-    SnapshotOptions options{.share = !command.copy, .progress = progress};
+    SnapshotOptions options{.progress = progress};
     options.file_mode = command.file_mode;
     if (command.full_speed) options.time_percent = 100;
     return snapshot(command.from, command.to, options);

@@ -22,7 +22,7 @@ TEST_CASE("cli: a backup is a log, and restoring it makes the log again", "[cli]
 
   const json taken = json_of(run_varve({"backup", dir.path(), backup.path(), "--json"}));
   CHECK(taken["offsets"] == json{{"begin", 0}, {"end", 3001}});
-  CHECK(taken["shared"].get<int>() == taken["segments"].get<int>() - 1);
+  CHECK(taken["shared"] == 0);
   CHECK(run_varve({"verify", backup.path()}).exit == ok);
   const std::string everything = run_varve({"read", dir.path()}).out;
   CHECK(run_varve({"read", backup.path()}).out == everything);
@@ -38,4 +38,6 @@ TEST_CASE("cli: a backup is a log, and restoring it makes the log again", "[cli]
   const LogDir refused;
   check_complaint(run_varve({"restore", backup.path(), refused.path()}), corrupt);
   CHECK(refused.files().empty());
+  check_complaint(run_varve({"backup", backup.path(), refused.path()}), corrupt);
+  CHECK(run_varve({"verify", dir.path()}).exit == ok);
 }

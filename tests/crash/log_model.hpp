@@ -16,6 +16,7 @@
 #include "support/lone_replicator.hpp"
 #include "support/run_codec.hpp"
 #include "support/small_log.hpp"
+#include "value_journal.hpp"
 #include "varve/journal.hpp"
 
 namespace varve::test {
@@ -93,6 +94,7 @@ struct LogModel {
     std::string what = check_records(log);
     if (what.empty()) what = checkpoints.check(log);
     if (what.empty()) what = pins.check(log);
+    if (what.empty()) what = values.check(log);
     if (what.empty()) what = reader.check(log);
     if (what.empty() && opened.replica != nullptr) what = replica.check(*opened.replica);
     if (what.empty() && log.durable_offset() != log.end_offset())
@@ -109,6 +111,7 @@ struct LogModel {
   LogKind kind;
   Journal records;
   PinJournal pins{};
+  ValueJournal values{};
   ReaderJournal reader{};
   CheckpointJournal checkpoints{};
   ReplicaJournal replica{};

@@ -42,6 +42,8 @@ class LogWorkload {
       case 3:
         return truncate_prefix();
       case 4:
+        store_vote();
+        [[fallthrough]];
       case 5:
         return change_pin();
       case 6:
@@ -114,6 +116,13 @@ class LogWorkload {
     model_.reader.allow_start(start);
     static_cast<void>(model_.records.truncate_prefix(
         log_, std::min(start, model_.checkpoints.offset().value_or(start))));
+  }
+
+  // Some outgrow the slots of the file.
+  void store_vote() {
+    const std::uint64_t end = log_.end_offset().value;
+    expect(model_.values.store(log_, std::to_string(end) + std::string(end % 5 * 1500, 'v')),
+           "store_value");
   }
 
   void change_pin() {

@@ -3,6 +3,7 @@
 import gzip
 import struct
 import zlib
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ COMPACTED_PREFIX_SIZE = 16
 COMPACTED_SPAN_MAX = 1 << 31
 COMPACTED_ID = 1 << 63
 CLEAN_FLAG, SALVAGING_FLAG, REPLICATED_FLAG, TRUNCATING_FLAG = 1, 2, 4, 8
+ENCRYPTED_FLAG, COPY_FLAG, VALUES_FLAG = 16, 64, 128
 REPLICA_SIZE, REPLICA_COPIES, REPLICA_COPY_SIZE = 36864, (4096, 20480), 16384
 LAG_SAYS_NOTHING = 0xFFFFFFFF
 RUNNING_CHECK_FACTOR = 0x9E3779B97F4A7C15
@@ -116,6 +118,7 @@ class Manifest:
     segments: list[Entry]
     replaced: dict[int, Replaced]  # by id of the compacted segment
     checkpoint: Checkpoint | None = None
+    has_values: bool = False
 
     def epoch_at(self, offset: int) -> int | None:
         return next((e.epoch for e in reversed(self.epochs) if e.first_offset <= offset), None)
@@ -130,7 +133,8 @@ def read_manifest(data: bytes) -> Manifest:
     has_prefix = version == 3 or version == 2 and bool(flags & REPLICATED_FLAG)
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
-    require(flags <= CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG, "it has unknown flags", Unknown)
+    known_flags = CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG | ENCRYPTED_FLAG | COPY_FLAG | VALUES_FLAG
+    require(not flags & ~known_flags, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
     checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version == 3))
@@ -143,6 +147,7 @@ def read_manifest(data: bytes) -> Manifest:
                         next_id, (next_offset, next_sequence, next_position), append_time,
                         [Epoch(*e) for e in epoch_table], [Entry(*s) for s in segment_table],
                         {r[0]: Replaced(*r) for r in replaced_table})
+    manifest.has_values = bool(flags & VALUES_FLAG)
     if checkpoints:
         manifest.checkpoint = checkpoint = Checkpoint(*checkpoints[0])
         require(max(start, checkpoint.trim_offset) <= checkpoint.offset, "it starts after its checkpoint")
@@ -159,6 +164,29 @@ def read_manifest(data: bytes) -> Manifest:
                  for a, b in zip(manifest.epochs, manifest.epochs[1:]))
     require(ascend and all(epoch.zero == 0 for epoch in manifest.epochs), "its epochs are wrong")
     return manifest
+
+
+def read_values(data: bytes, log_id: bytes, decrypt: Callable[[bytes, bytes], bytes]) -> dict[bytes, bytes]:
+    """The values in VALUES. `decrypt` gets a message and its associated data."""
+    require(len(data) > 0 and len(data) % (4 * 4096) == 0, "it has a wrong size")
+    copies = []
+    for at in range(0, len(data), len(data) // 4):
+        magic, version, size, log, generation, slot_size = struct.unpack_from("<8sII16sQQ", data, at)
+        copy = data[at : at + size]
+        if magic == b"VARVEVAL" and xxh3(copy[:-8]) == int.from_bytes(copy[-8:], "little"):
+            require(version in (1, 2), "it is of another format", Unknown)
+            require((log, slot_size) == (log_id, len(data) // 4), "it is not this log's")
+            copies.append((generation, version, copy[48:-8]))
+    require(bool(copies), "no copy is valid")
+    _, version, body = max(copies)
+    rest = decrypt(body, b"VARVEVAL") if version == 2 else body
+    values = {}
+    while rest:
+        size, name_size = struct.unpack_from("<IB", rest)
+        end = 5 + name_size + size
+        require(end <= len(rest), "a value exceeds its copy")
+        values[rest[5 : 5 + name_size]], rest = rest[5 + name_size : end], rest[end:]
+    return values
 
 
 def read_checkpoint(data: bytes, log_id: bytes, listed: Checkpoint) -> bytes:

@@ -15,7 +15,7 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from layout import SEGMENT_HEADER_SIZE, read_checkpoint
+from layout import SEGMENT_HEADER_SIZE, read_checkpoint, read_manifest, read_values
 from read_log import Damage, LogReader, json_line, load
 
 HERE = Path(__file__).resolve().parent
@@ -91,6 +91,17 @@ class IndependentReader(unittest.TestCase):
                 self.assertEqual(read_checkpoint(files[listed.name], manifest.log_id, listed), state)
                 shown = json.loads(varve("info", self.made / name, "--json"))["checkpoint"]
                 self.assertEqual((shown["offset"], shown["bytes"]), (offset, len(state)))
+
+    def test_values(self) -> None:
+        def toy_decrypt(message: bytes, _associated: bytes) -> bytes:
+            return bytes(byte ^ message[0] for byte in message[1:])
+
+        backup = GOLDEN.parent / "values-v2"
+        manifest = read_manifest((backup / "MANIFEST").read_bytes())
+        self.assertTrue(manifest.has_values)
+        for folder in (GOLDEN.parent / "values-v1", backup):
+            self.assertEqual(read_values((folder / "VALUES").read_bytes(), manifest.log_id, toy_decrypt),
+                             {b"members": b"1 2 3", b"vote": b"term 7, node 2"})
 
     def test_compressed_lines(self) -> None:
         lines = [b"key%d=%s" % (i % 700, self.choose.randbytes(self.choose.randrange(90)).hex().encode())

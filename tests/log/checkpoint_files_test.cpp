@@ -114,7 +114,7 @@ TEST_CASE("checkpoint: a snapshot has it, whether linked or copied", "[checkpoin
   REQUIRE(log.checkpoint({60}, bytes("state")));
   const auto copy = make_memory_storage();
   const auto part = make_memory_storage();
-  REQUIRE(log.snapshot(directory.path() / "linked"));
+  REQUIRE(log.snapshot(directory.path() / "linked", {.share = true}));
   REQUIRE(log.snapshot(*copy));
   REQUIRE(log.snapshot(*part, {.offsets = OffsetRange{{70}, {80}}}));
   REQUIRE(log.checkpoint({100}, bytes("later")));

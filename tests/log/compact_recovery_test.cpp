@@ -99,7 +99,7 @@ TEST_CASE("compaction: a segment that has not got its name yet is read all the s
   }
   SECTION("a snapshot that shares files names it") {
     const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
-    const auto taken = snapshot(*bench.storage, *to);
+    const auto taken = snapshot(*bench.storage, *to, {.share = true});
     REQUIRE(taken);
     CHECK(taken->shared > 0);
     CHECK(files_ending(*to, ".compact") == 0);
@@ -168,7 +168,7 @@ TEST_CASE("compaction: a segment that gets its name while a snapshot takes it is
     REQUIRE(bench.storage->rename(name, base + ".log"));
   });
   const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
-  const auto report = snapshot(*bench.storage, *to);
+  const auto report = snapshot(*bench.storage, *to, {.share = true});
   bench.storage->on_call({});
   REQUIRE(named);
   INFO((report ? std::string() : report.error().message()));

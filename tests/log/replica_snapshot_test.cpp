@@ -23,7 +23,7 @@ TEST_CASE("replica: a snapshot keeps what the replica takes back", "[log][replic
     REQUIRE(append_text(log, std::string(200, 'x'), {}));
   }
   REQUIRE(log.segments().size() > 2);
-  REQUIRE(log.snapshot(*to));
+  REQUIRE(log.snapshot(*to, {.share = true}));
   const std::uint64_t records = verify(*to)->records;
   REQUIRE(replica.log().truncate(20));
   for (int i = 0; i < 10; ++i) REQUIRE(append_text(log, "other", {}));
@@ -43,7 +43,7 @@ TEST_CASE("replica: a snapshot is of the log before it was cut, or after", "[log
   }
   REQUIRE(log.segments().size() > 2);
   bool cut = false;
-  SnapshotOptions options;
+  SnapshotOptions options{.share = GENERATE(false, true)};
   options.progress = [&](std::uint64_t, std::uint64_t) {
     if (std::exchange(cut, true)) return;  // its newest segment is copied
     REQUIRE(replica.log().truncate(30));

@@ -9,6 +9,7 @@
 #include <future>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <system_error>
@@ -17,11 +18,14 @@
 #include <vector>
 
 #include "support/comes_true.hpp"
+#include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/sweep.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/detail/manifest/manifest.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
+#include "varve/join.hpp"
 
 namespace varve::test {
 namespace {
@@ -55,7 +59,7 @@ struct Taken {
   std::chrono::steady_clock::duration took{};
 };
 
-Taken take_at(const Log& log, std::uint32_t time_percent) {
+Taken take_at(const Log& log, std::optional<std::uint32_t> time_percent) {
   const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
   Taken taken;
   // The work that the time is counted of, so that the machine's own speed does not matter.
@@ -64,7 +68,7 @@ Taken take_at(const Log& log, std::uint32_t time_percent) {
     if (op == StorageOp::write) std::this_thread::sleep_for(std::chrono::milliseconds(5));
   });
   const auto begin = std::chrono::steady_clock::now();
-  REQUIRE(log.snapshot(*to, {.share = false, .time_percent = time_percent}));
+  REQUIRE(log.snapshot(*to, {.time_percent = time_percent}));
   taken.took = std::chrono::steady_clock::now() - begin;
   to->on_call({});
   return taken;
@@ -76,7 +80,7 @@ TEST_CASE("snapshot: leaves most of the time, and of the medium, to others", "[l
   Taken fast, usual;
   CHECK(comes_true([&] {
     fast = take_at(log, 100);  // unless something else took the time
-    usual = take_at(log, SnapshotOptions{}.time_percent);
+    usual = take_at(log, std::nullopt);
     return usual.took > 2 * fast.took;  // of the four times that it should take
   }));
   CHECK(usual.syncs > fast.syncs);
@@ -86,6 +90,18 @@ TEST_CASE("snapshot: leaves most of the time, and of the medium, to others", "[l
                      {"time_percent"}));
     CHECK(is_empty(*to));
   }
+}
+
+TEST_CASE("snapshot: pauses only while the log has a writer", "[log][snapshot]") {
+  const auto storage = make_memory_storage();
+  Log writer = open_log(storage);
+  append_numbered(writer, 150);
+  const Log log = open_log(storage, read_only());
+  // A copy that pauses syncs before each pause.
+  CHECK(take_at(log, std::nullopt).syncs > take_at(log, 100).syncs);
+  REQUIRE(writer.close());
+  CHECK(take_at(log, std::nullopt).syncs == take_at(log, 100).syncs);
+  CHECK(take_at(log, 50).syncs > take_at(log, 100).syncs);
 }
 
 TEST_CASE("snapshot: holds what was appended before it, and goes on by itself", "[log][snapshot]") {
@@ -99,8 +115,8 @@ TEST_CASE("snapshot: holds what was appended before it, and goes on by itself", 
   REQUIRE(report);
   CHECK(report->offsets == OffsetRange{{0}, {150}});
   CHECK(report->segments == log.segments().size());
-  CHECK(report->shared == report->segments - 1);
-  CHECK(report->bytes_copied < small_segment);
+  CHECK(report->shared == 0);
+  CHECK(report->bytes_copied == report->bytes);
   CHECK(log.durable_offset() == Offset{150});
   append_numbered(log, 20);
   REQUIRE(log.truncate_prefix({100}));
@@ -114,7 +130,7 @@ TEST_CASE("snapshot: holds what was appended before it, and goes on by itself", 
   CHECK(read_values(log, {100}).size() == 70);
 }
 
-TEST_CASE("snapshot: of a directory shares the sealed segments and nothing else",
+TEST_CASE("snapshot: of a directory shares the sealed segments, on request only",
           "[log][snapshot]") {
   const TempDir directory;
   const auto path = directory.path() / "log";
@@ -122,7 +138,7 @@ TEST_CASE("snapshot: of a directory shares the sealed segments and nothing else"
   Log log = open_log(path);
   append_numbered(log, 150);
   const bool share = GENERATE(true, false);
-  const auto report = log.snapshot(copied, {.share = share});
+  const auto report = share ? log.snapshot(copied, {.share = true}) : log.snapshot(copied);
   REQUIRE(report);
   const auto segments = log.segments();
   CHECK(report->shared == (share ? segments.size() - 1 : 0));
@@ -377,6 +393,10 @@ TEST_CASE("snapshot: of a damaged log is refused, and leaves nothing behind", "[
     SECTION("a segment is short") {
       REQUIRE(storage->open(victim, OpenMode::write).value()->resize(5000));
     }
+    SECTION("a byte of a sealed segment has changed") {
+      REQUIRE(FaultyStorage(storage).flip_bit(victim, 8 * 6000));
+      CHECK(snapshot(*storage, *make_memory_storage(), {.verify = false}));
+    }
     SECTION("another segment stands there") {
       std::vector<std::byte> bytes(small_segment);
       REQUIRE(storage->open(segments[0].file, OpenMode::read).value()->read_at({0}, bytes));
@@ -400,7 +420,7 @@ TEST_CASE("snapshot: when a call of the storage fails, it is told and nothing is
     CAPTURE(fail_at);
     const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
     to->inject({.after = fail_at});
-    const auto report = log.snapshot(*to);
+    const auto report = log.snapshot(*to, {.share = share});
     if (report) CHECK((report->shared != 0) == share);
     const bool all_done = to->calls() <= fail_at;
     to->clear_faults();
@@ -467,7 +487,7 @@ TEST_CASE("snapshot: a loss of power leaves all of it or no log", "[log][snapsho
       CAPTURE(calls, cut);
       const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
       to->inject({.after = calls, .times = ~std::uint64_t{0}});
-      complete = log.snapshot(*to, {.time_percent = time_percent}).has_value();
+      complete = log.snapshot(*to, {.share = share, .time_percent = time_percent}).has_value();
       to->clear_faults();
       REQUIRE(to->cut_power({.seed = cut, .keep = keep}));
       const auto found = Log::open(to, read_only());
@@ -513,7 +533,8 @@ TEST_CASE("snapshot: beside a writer that appends, rolls and truncates is always
     const std::uint64_t end = (by_writer ? log.end_offset() : log.durable_offset()).value;
     const auto path = directory.path() / std::to_string(round);
     const auto to = open_file_storage(path, true).value();
-    const auto report = by_writer ? log.snapshot(*to) : snapshot(*source, *to);
+    const SnapshotOptions how{.share = round % 4 < 2};
+    const auto report = by_writer ? log.snapshot(*to, how) : snapshot(*source, *to, how);
     INFO((report ? std::string() : report.error().message()));
     REQUIRE(report);
     CHECK(report->offsets.end.value >= end);
@@ -525,6 +546,75 @@ TEST_CASE("snapshot: beside a writer that appends, rolls and truncates is always
   }
   appender.reset();
   CHECK(wrong == 0);
+}
+
+TEST_CASE("snapshot: is no log until it is verified", "[log][snapshot]") {
+  Log log = open_log(make_memory_storage());
+  append_numbered(log, 150);
+  const auto to = make_memory_storage();
+  int verifying = 0;
+  const auto look = [&](std::uint64_t, std::uint64_t) {
+    verifying += to->stat("MANIFEST.new") ? 1 : 0;
+    CHECK(!Log::open(to, read_only()));
+  };
+  REQUIRE(log.snapshot(*to, {.progress = look}));
+  CHECK(verifying > 0);
+}
+
+TEST_CASE("restore: no two histories give a new record the same epoch", "[log][snapshot]") {
+  Log original = open_log(make_memory_storage());
+  append_numbered(original, 3);
+  const Epoch first = original.epoch();
+  const auto backup = make_memory_storage();
+  REQUIRE(original.snapshot(*backup));
+  std::set<Epoch> used{first};
+  for (int i = 0; i < 20; ++i) {
+    append_numbered(original, 1);
+    REQUIRE(original.truncate_suffix({3}));
+    used.insert(original.epoch());
+  }
+  for (int i = 0; i < 6; ++i) {
+    CAPTURE(i);
+    auto copy = make_memory_storage();
+    bool is_joined = false;
+    const auto once = [&] { return std::exchange(is_joined, true) ? nullptr : backup; };
+    if (i % 3 == 0) REQUIRE(restore(*backup, *copy));
+    if (i % 3 == 1) copy = memory_with(copy_files(*backup));
+    if (i % 3 == 2) REQUIRE(join_snapshots(once, *copy));
+    const auto disk = std::make_shared<FaultyStorage>(copy);
+    Log log = open_log(disk, small_log());
+    const Epoch epoch = log.epoch();
+    CHECK(used.insert(epoch).second);
+    CHECK(open_log(disk, read_only()).epoch() == epoch);
+    append_numbered(log, 1);
+    CHECK(log.read({2}).value().epoch == first);
+    CHECK(log.read({3}).value().epoch == epoch);
+    REQUIRE(log.close());
+    CHECK(open_log(disk).epoch() == epoch);
+  }
+}
+
+TEST_CASE("restore: CopyEpoch::next skips no epoch", "[log][snapshot]") {
+  Log original = open_log(make_memory_storage());
+  append_numbered(original, 3);
+  const auto backup = make_memory_storage();
+  const auto restored = make_memory_storage();
+  REQUIRE(original.snapshot(*backup, {.epoch = CopyEpoch::next}));
+  REQUIRE(restore(*backup, *restored, {.epoch = CopyEpoch::next}));
+  CHECK(open_log(backup).epoch().value == original.epoch().value + 1);
+  CHECK(open_log(restored).epoch().value == original.epoch().value + 2);
+}
+
+TEST_CASE("restore: the epochs last for 100,000 copies of copies", "[log][snapshot]") {
+  SettableEnvironment environment;
+  std::uint32_t epoch = 1;
+  bool rises = true;
+  for (int copy = 0; copy < 100'000; ++copy) {
+    const std::uint32_t next = detail::epoch_of_copy(epoch, environment.random());
+    rises = rises && next > std::exchange(epoch, next);
+  }
+  CHECK(rises);
+  CHECK(~epoch > 1'000'000);
 }
 
 TEST_CASE("restore: makes the log again, and shares nothing with the backup", "[log][snapshot]") {
@@ -541,7 +631,7 @@ TEST_CASE("restore: makes the log again, and shares nothing with the backup", "[
   CHECK(values_of(restored) == values);
 
   const std::string victim = log.segments()[1].file;
-  const auto file = backup->open(victim, OpenMode::write).value();  // the log's own as well
+  const auto file = backup->open(victim, OpenMode::write).value();
   const std::byte flipped{0x55};
   REQUIRE(file->write_at({6000}, {&flipped, 1}));
   const auto again = open_file_storage(directory.path() / "again", true).value();

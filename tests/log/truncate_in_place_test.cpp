@@ -61,7 +61,7 @@ TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log]
   REQUIRE(log.roll());
   REQUIRE(append_text(log, "last"));
   const auto copy = make_memory_storage();
-  REQUIRE(log.snapshot(*copy).value().shared == 1);
+  REQUIRE(log.snapshot(*copy, {.share = true}).value().shared == 1);
   REQUIRE(log.truncate_suffix({1500}));
   REQUIRE(log.close());
   CHECK(read_values(open_log(copy, {}), {}).size() == 2001);

@@ -115,7 +115,7 @@ TEST_CASE("truncate_suffix: leaves snapshots and views intact, and lowers pins",
   Log log = open_log(dir.path() / "log");
   append_tagged(log, "old", 30);
   const auto values = read_values(log, {0});
-  REQUIRE(log.snapshot(dir.path() / "copy").value().shared > 0);
+  REQUIRE(log.snapshot(dir.path() / "copy", {.share = true}).value().shared > 0);
   REQUIRE(log.pin("consumer", {100}));
   const Pin pin = log.pin({90}).value();
   Reader reader = log.reader({10});

@@ -8,6 +8,7 @@
 #include "support/log_tools.hpp"
 #include "support/small_disk.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/detail/manifest/manifest.hpp"
 #include "varve/varve.hpp"
 
 namespace varve::test::durable_values {
@@ -42,7 +43,7 @@ TEST_CASE("values: they are replaced and removed by name, and outlive the record
   CHECK(vote_of(log) == "b");
   REQUIRE(store_value(log, "vote", std::nullopt));
   CHECK(vote_of(reader) == "none");
-  CHECK(load_value(reader, "members").value() == "");
+  CHECK(load_values(reader).value() == ValueMap{{"members", ""}});
   CHECK(verify(*disk).value().unknown_files.empty());
 }
 
@@ -53,6 +54,9 @@ TEST_CASE("values: a refused call changes nothing", "[values]") {
   const std::string largest(values_bytes_max - 5 - 4, 'x');
   REQUIRE(vote(log, largest));
   CHECK(fails_with(vote(log, largest + "x"), Errc::invalid_argument, {"limit"}));
+  // Nothing reads the bytes of a value that is too large by itself.
+  const Bytes huge(bytes(largest).data(), std::size_t{1} << 30);
+  CHECK(fails_with(store_value(log, "vote", huge), Errc::invalid_argument, {"limit"}));
   CHECK(fails_with(store_value(log, "", Bytes()), Errc::invalid_argument, {"1 to 255"}));
   CHECK(fails_with(store_value(log, std::string(256, 'n'), Bytes()), Errc::invalid_argument));
   CHECK(fails_with(vote(reader, "a"), Errc::read_only));
@@ -137,20 +141,40 @@ TEST_CASE("values: lost values are reported, never replaced by earlier ones", "[
   }
   SECTION("the file is shorter") { file.resize(4096); }
   SECTION("the file is longer") { file.resize(3 * file.size()); }
+  SECTION("the file is missing") { files.erase("VALUES"); }
   SECTION("it is another log's") { file = voted_twice().at("VALUES"); }
   const auto disk = memory_with(files);
   {
     Log log = open_log(disk);
     CHECK(fails_with(load_value(log, "vote"), Errc::corrupt, {"VALUES", "salvage"}));
     CHECK(fails_with(vote(log, "third"), Errc::corrupt));
+    CHECK(fails_with(load_values(open_log(disk, read_only())), Errc::corrupt));
     CHECK(fails_with(log.snapshot(*make_memory_storage()), Errc::corrupt));
     CHECK(append_text(log, "the records do not depend on it"));
   }
   CHECK(verify(*disk).value().damage.at(0).file == "VALUES");
   CHECK(salvage(*disk).value().lost.at(0).file == "VALUES");
+  CHECK(verify(*disk).value().intact());
   Log log = open_log(disk);
   CHECK(vote_of(log) == "none");
   CHECK(vote(log, "third"));
+}
+
+TEST_CASE("values: a deleted file is noticed from the first vote on", "[values]") {
+  const FaultyDisk disk = make_faulty_disk();
+  Log log = open_log(disk);
+  REQUIRE(vote(log, "a"));
+  std::shared_ptr<StorageBackend> left = copy_after_power_loss(*disk, {.keep = 0});
+  SECTION("after a power loss") {}
+  SECTION("in a backup") { REQUIRE(log.snapshot(*(left = make_memory_storage()))); }
+  SECTION("once a writer has opened a log of release 0.5") {
+    detail::Manifest manifest = *detail::load_manifest(*left).value();
+    manifest.has_values = false;
+    REQUIRE(detail::store_manifest(*left, manifest));
+    REQUIRE(open_log(left).close());
+  }
+  REQUIRE(left->remove("VALUES"));
+  CHECK(fails_with(load_value(open_log(left), "vote"), Errc::corrupt, {"missing"}));
 }
 
 TEST_CASE("values: a backup has them, unless it is of a range", "[values][snapshot]") {

@@ -301,7 +301,7 @@ class Run {
 
   void take_snapshot() {
     const auto copy = make_memory_storage();
-    log_->snapshot(*copy, {.time_percent = 100}).value();
+    log_->snapshot(*copy, {.share = expected_.end % 2 == 0, .time_percent = 100}).value();
     expected_.make_durable(expected_.end);
     Options alone = options();
     alone.journal = nullptr;
@@ -327,7 +327,8 @@ class Run {
     if (random().one_in(2)) journal_.reset();
     Options wrong = options();
     wrong.cipher = cipher_of(first_key_, keys_, std::byte{2});
-    if (wrong.cipher && (expected_.checkpoint || expected_.start_max < expected_.end))
+    if (wrong.cipher &&
+        (expected_.checkpoint || expected_.vote || expected_.start_max < expected_.end))
       REQUIRE(fails_with(Log::open(disk_, wrong), Errc::unsupported_format));
     open();
     read();

@@ -46,7 +46,7 @@ typedef struct varve_record_view {
   size_t header_count;
   int64_t timestamp_ms; /* The record's own, or the time of its append. */
   int64_t append_time_ms;
-  uint32_t epoch; /* Rises after a crash or a suffix truncation, when offsets may be used again. */
+  uint32_t epoch; /* Rises when offsets may be used again: after a crash, truncation or restore. */
 } varve_record_view;
 
 /* ---- Logs ------------------------------------------------------------------------------------ */

@@ -13,13 +13,15 @@ extern "C" {
 
 /* Durably replaces a small value, such as a vote, usually with one sync. A value whose data is NULL
  * removes it. After a crash the log has the earlier value or the new one. `name` has 1 to 255 bytes,
- * and all values of a log together up to 1 MiB. They are independent of its records, and are not
- * encrypted. Errors: INVALID_ARGUMENT, CORRUPT, NO_SPACE, FAILED, READ_ONLY. */
+ * and all values of a log together up to 1 MiB. They are independent of its records, and are
+ * encrypted if the log has keys. Errors: INVALID_ARGUMENT, NO_SPACE, READ_ONLY, or those of
+ * varve_value_load. */
 int varve_value_store(varve_log* log, const char* name, varve_bytes value);
 
 /* Sets *size to the value's size, and copies up to `capacity` bytes of it to `buffer`, which may be
  * NULL if `capacity` is 0. If *size is larger, call it again with a larger buffer. Returns
- * VARVE_NOT_FOUND if there is no such value. Errors: CORRUPT, FAILED, an errno. */
+ * VARVE_NOT_FOUND if there is no such value. Errors: CORRUPT (the values are damaged or their file
+ * is missing), UNSUPPORTED_FORMAT (a key is missing), FAILED, an errno. */
 int varve_value_load(const varve_log* log, const char* name, void* buffer, size_t capacity,
                      size_t* size);
 

@@ -30,7 +30,8 @@ typedef struct varve_key {
 int varve_options_set_keys(varve_options* options, const varve_key* keys, size_t count);
 
 /* Reads the whole log, and sets *uses to the number of stored records and checkpoints that need the
- * key. Errors: INVALID_ARGUMENT (the log was opened without keys), CORRUPT, an errno. */
+ * key, plus 1 if the values do. Errors: INVALID_ARGUMENT (the log was opened without keys), CORRUPT,
+ * an errno. */
 int varve_key_usage(const varve_log* log, uint32_t id, uint64_t* uses);
 
 /* Durably encrypts those with the current key. After an error or a crash, the next call continues.

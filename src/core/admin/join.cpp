@@ -20,7 +20,7 @@ class Joiner {
  public:
   explicit Joiner(StorageBackend& to) : to_(to) {}
 
-  Result<SnapshotReport> run(const SnapshotSource& next, Offset start) {
+  Result<SnapshotReport> run(const SnapshotSource& next, Offset start, CopyEpoch epoch) {
     for (;;) {
       VARVE_TRY_ASSIGN(const auto part, next());
       if (!part) break;
@@ -30,6 +30,7 @@ class Joiner {
       return Error(Errc::invalid_argument, "there is no snapshot with records to join");
     joined_.start_offset = std::clamp(start.value, joined_.start_offset, joined_.next_offset);
     joined_.clean = true;
+    joined_.is_copy = epoch == CopyEpoch::unique;
     joined_.begin_epoch(std::max(next_epoch_, joined_.epoch() + 1), joined_.next_offset);
     VARVE_TRY(to_.sync_names());
     VARVE_TRY(store_manifest(to_, joined_));
@@ -161,13 +162,13 @@ class Joiner {
 
 namespace varve::inline v0 {
 
-Result<SnapshotReport> join_snapshots(const SnapshotSource& next, StorageBackend& to,
-                                      Offset start) {
+Result<SnapshotReport> join_snapshots(const SnapshotSource& next, StorageBackend& to, Offset start,
+                                      CopyEpoch epoch) {
   if (!next) return Error(Errc::invalid_argument, "join_snapshots needs a source");
   VARVE_TRY(detail::check_empty(to));  // before a lock file is created among other files
   VARVE_TRY_ASSIGN(const auto lock, to.lock());
   VARVE_TRY(detail::check_empty(to));
-  auto report = detail::Joiner(to).run(next, start);
+  auto report = detail::Joiner(to).run(next, start, epoch);
   if (!report) detail::remove_log_files(to);
   return report;
 }

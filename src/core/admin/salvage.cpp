@@ -76,7 +76,8 @@ class Salvager {
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     if (journaled.damage()) found_.damage.push_back(*journaled.damage());
-    VARVE_TRY(set_aside_pins_and_values());
+    VARVE_TRY(set_aside_pins());
+    VARVE_TRY(set_aside_values());
     VARVE_TRY(choose_checkpoint());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
@@ -93,10 +94,8 @@ class Salvager {
     return replace_damaged();
   }
 
-  Result<void> set_aside_pins_and_values() {
-    VARVE_TRY_ASSIGN(auto damage, check_pins(storage_, found_.manifest.log));
-    VARVE_TRY_ASSIGN(const auto of_values, check_values(storage_, found_.manifest.log));
-    if (of_values) damage.push_back(*of_values);
+  Result<void> set_aside_pins() {
+    VARVE_TRY_ASSIGN(const auto damage, check_pins(storage_, found_.manifest.log));
     if (damage.empty()) return {};
     report_.needed = true;
     for (const Damage& one : damage) {
@@ -104,6 +103,22 @@ class Salvager {
       VARVE_TRY(move_aside(one.file));
     }
     return storage_.sync_names();
+  }
+
+  Result<void> set_aside_values() {
+    VARVE_TRY_ASSIGN(const auto damage, check_values(storage_, found_.manifest.log));
+    if (!damage) return {};
+    report_.needed = true;
+    report_.lost.push_back(*damage);
+    if (auto moved = move_aside(damage->file); !moved && !is_missing(moved.error())) return moved;
+    VARVE_TRY(storage_.sync_names());
+    if (!std::exchange(found_.manifest.has_values, false)) return {};
+    // The examination may have changed its copy of the manifest.
+    VARVE_TRY_ASSIGN(auto stored, load_manifest(storage_));
+    if (!stored) return {};
+    stored->has_values = false;
+    stored->generation = ++found_.manifest.generation;
+    return store_in_any_room(storage_, *stored);
   }
 
   // If the listed checkpoint is damaged, or there is no manifest, another file may take its place.
@@ -133,6 +148,7 @@ class Salvager {
   Result<void> replace_damaged() {
     for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
+    found_.manifest.has_values = storage_.stat(values_name).has_value();
     if (found_.manifest_rebuilt && storage_.stat(manifest_name))
       VARVE_TRY(copy(std::string(manifest_name)));
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {

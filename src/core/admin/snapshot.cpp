@@ -30,7 +30,9 @@
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/spare_file.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 
 namespace varve::inline v0 {
@@ -48,6 +50,17 @@ bool must_be_copied(const Error& error) {
   return false;
 }
 
+// Shows a copy as a log before it has a manifest under that name.
+class UncommittedCopy final : public ForwardingStorage {
+ public:
+  explicit UncommittedCopy(StorageBackend& copy)
+      : ForwardingStorage({std::shared_ptr<void>(), &copy}) {}
+
+  Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+    return ForwardingStorage::open(name == manifest_name ? manifest_new_name : name, mode);
+  }
+};
+
 class Snapshotter {
  public:
   Snapshotter(StorageBackend& from, StorageBackend& to, const SnapshotOptions& options,
@@ -56,32 +69,25 @@ class Snapshotter {
         to_(to),
         options_(options),
         environment_(environment),
-        pacer_(options.time_percent),
+        pacer_(options.time_percent.value_or(from.has_running_writer() ? time_percent_beside_writer
+                                                                       : 100)),
         copies_(!options.share) {}
 
-  // `check`: what is still to be done with what was made before it is given away.
-  template <class Check>
-  Result<SnapshotReport> run(Check check) {
-    if (options_.time_percent < 1 || options_.time_percent > 100)
+  // See detail::snapshot() for `giving`.
+  Result<SnapshotReport> run(Mutex& giving) {
+    if (const std::uint32_t percent = options_.time_percent.value_or(100);
+        percent < 1 || percent > 100)
       return Error(Errc::invalid_argument, "SnapshotOptions::time_percent is " +
-                                               std::to_string(options_.time_percent) +
-                                               "; it must be 1 to 100");
+                                               std::to_string(percent) + "; it must be 1 to 100");
     VARVE_TRY(check_empty(to_));  // a lock is a file, too: where something else is, none is made
     VARVE_TRY_ASSIGN(const auto lock, to_.lock());
     VARVE_TRY(check_empty(to_));
     Unfinished unfinished{this};
-    auto taken = take();
-    // What a compaction replaces meanwhile is not there to be taken any more; what is in its place
-    // is.
-    for (int attempt = 1; !taken && attempt < attempts_beside_writer && was_replaced(taken.error());
-         ++attempt) {
-      empty_again();
-      report_ = {};
-      total_ = 0;
-      taken = take();
-    }
-    taken = taken ? check() : in_log(from_, taken.error());
-    if (!taken) return taken.error();
+    if (auto taken = take_repeatedly(giving); !taken) return in_log(from_, taken.error());
+    if (options_.verify) VARVE_TRY(verify_copy());
+    // The manifest comes last, and only when all that it speaks of is durable.
+    VARVE_TRY(to_.sync_names());
+    VARVE_TRY(store_manifest(to_, manifest_));
     unfinished.snapshot = nullptr;
     return std::move(report_);
   }
@@ -100,6 +106,35 @@ class Snapshotter {
   // The lock is held and there was nothing, so all of it is this snapshot's. Without a manifest it
   // is no log.
   void empty_again() { remove_log_files(to_); }
+
+  // What a compaction replaces meanwhile is not there to be taken any more; what is in its place is.
+  Result<void> take_repeatedly(Mutex& giving) {
+    const MutexLock lock(giving);
+    auto taken = take();
+    for (int attempt = 1; !taken && attempt < attempts_beside_writer && was_replaced(taken.error());
+         ++attempt) {
+      empty_again();
+      report_ = {};
+      total_ = 0;
+      taken = take();
+    }
+    return taken;
+  }
+
+  Result<void> verify_copy() {
+    VARVE_TRY(write_new_file(to_, manifest_new_name, encode_manifest(manifest_)));
+    UncommittedCopy copy(to_);
+    const auto paced = [&](std::uint64_t done, std::uint64_t total) {
+      if (options_.progress) pacer_.call([&] { options_.progress(done, total); });
+      pacer_.rest();
+    };
+    VARVE_TRY_ASSIGN(const VerifyReport report, verify(copy, paced));
+    if (report.intact()) return {};
+    return advised(prefixed("the copy of " + from_.describe() + " is damaged: ",
+                            without_advice(to_error(report.damage.front()))),
+                   "; run `varve verify " + from_.describe() +
+                       "`, and if that is intact, check the disk of " + to_.describe());
+  }
 
   Result<void> take() {
     // First, so that it tells of all that is taken back from here on.
@@ -143,7 +178,7 @@ class Snapshotter {
     if (options_.offsets && manifest_.start_offset != options_.offsets->begin.value)
       return Error(Errc::offset_out_of_range,
                    "SnapshotOptions::offsets were deleted during the snapshot; pin them first");
-    return commit(found.end);
+    return complete(found.end);
   }
 
   // Leaves out the segments that hold none of `wanted`.
@@ -410,8 +445,8 @@ class Snapshotter {
     pacer_.rest();
   }
 
-  // The manifest comes last, and only when all that it speaks of is durable.
-  Result<void> commit(const LogEnd& end) {
+  // Completes the copy's manifest, and copies the small files.
+  Result<void> complete(const LogEnd& end) {
     manifest_.clean = true;
     manifest_.journal = {};
     manifest_.next_offset = end.next_offset;
@@ -429,14 +464,15 @@ class Snapshotter {
                   [&](const EpochStart& one) { return one.offset > manifest_.next_offset; });
     manifest_.cleaned_offset = std::min(manifest_.cleaned_offset, manifest_.next_offset);
     manifest_.begin_epoch(epoch, manifest_.next_offset);
-    manifest_.replicated = manifest_.truncating = false;
+    manifest_.is_copy = options_.epoch == CopyEpoch::unique;
+    manifest_.replicated = manifest_.truncating = manifest_.has_values = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
-    if (!options_.offsets) VARVE_TRY(copy_pins(from_, to_, manifest_.log, report_.offsets.end));
-    // After the records, so that a stored term or vote is not older than they are.
-    if (!options_.offsets) VARVE_TRY(copy_values(from_, to_, manifest_.log));
-    VARVE_TRY(copy_key_markers(from_, to_));
-    VARVE_TRY(to_.sync_names());
-    return store_manifest(to_, manifest_);
+    if (!options_.offsets) {
+      VARVE_TRY(copy_pins(from_, to_, manifest_));
+      // After the records, so that a stored term or vote is not older than they are.
+      VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
+    }
+    return copy_key_markers(from_, to_);
   }
 
   // A process may have some 65,000 mappings.
@@ -456,21 +492,16 @@ class Snapshotter {
   std::uint64_t final_below_ = 0;  // segments that end before this offset are never written again
 };
 
-Result<void> check_intact(StorageBackend& storage, const Progress& progress) {
-  VARVE_TRY_ASSIGN(const VerifyReport report, verify(storage, progress));
-  if (report.intact()) return {};
-  return detail::prefixed(storage.describe() + ": ", detail::to_error(report.damage.front()));
-}
-
 Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& to,
-                                       const Progress& progress) {
+                                       const RestoreOptions& options) {
   VARVE_TRY(check_empty(to));
-  VARVE_TRY(check_intact(backup, progress));
-  const SnapshotOptions options{.share = false, .time_percent = 100, .progress = progress};
+  VARVE_TRY_ASSIGN(const VerifyReport report, verify(backup, options.progress));
+  if (!report.intact()) return prefixed(backup.describe() + ": ", to_error(report.damage.front()));
+  const SnapshotOptions how{
+      .time_percent = 100, .progress = options.progress, .epoch = options.epoch};
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(backup));
-  return Snapshotter(*view.storage, to, options, nullptr).run([&] {
-    return check_intact(to, progress);
-  });
+  Mutex nobody_gives;
+  return Snapshotter(*view.storage, to, how, nullptr).run(nobody_gives);
 }
 
 }  // namespace
@@ -498,10 +529,7 @@ Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to
                                         const SnapshotOptions& options, Mutex& giving,
                                         Environment* environment) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = [&] {
-    const MutexLock lock(giving);
-    return Snapshotter(from, to, options, environment).run([] { return Result<void>(); });
-  }();
+  auto report = Snapshotter(from, to, options, environment).run(giving);
   if (options.logger == nullptr) return report;
   const EventLog log(options.logger, from.describe());
   if (report)
@@ -538,7 +566,7 @@ Result<SnapshotReport> snapshot(const std::filesystem::path& from, const std::fi
 Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
                                const RestoreOptions& options) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = restore_quietly(backup, to, options.progress);
+  auto report = restore_quietly(backup, to, options);
   if (options.logger == nullptr) return report;
   const EventLog log(options.logger, to.describe());
   if (report)

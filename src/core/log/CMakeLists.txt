@@ -10,6 +10,7 @@ target_sources(
   log_append.cpp
   log_async.cpp
   log_checkpoint.cpp
+  log_import.cpp
   log_keys.cpp
   log_lookup.cpp
   log_open.cpp

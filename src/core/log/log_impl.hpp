@@ -63,6 +63,7 @@ struct Log::Impl {
   // Held during the file's I/O. Closing takes it once after it has set `closed`.
   std::mutex values_mutex{};
   std::optional<detail::ValueFile> values{};  // from its first use on
+  std::optional<ValueMap> unpacked_values{};  // of that file, once they were needed
 
   // Where checkpoint_due() has last found the checkpoint's offset in a sealed segment.
   struct ReplayStart {
@@ -242,6 +243,9 @@ struct Log::Impl {
   Result<void> try_keys(bool unrelated) const;
   Result<void> check_retirable(std::uint32_t key_id) const;
   Result<void> reencrypt_checkpoint() const;
+  // Of a writer; see log_values.cpp.
+  Result<void> renew_values();
+  Result<void> import_values(detail::PackedValues packed);
   Result<detail::CheckpointMeta> write_checkpoint(const detail::CheckpointMeta& like,
                                                   const Cipher* cipher, const SaveHandler& save,
                                                   const detail::PrefixTrimmer::Check& check) const;

@@ -21,6 +21,21 @@ Result<void> check_names_keys(const Options& options) {
                "implements held_key_names and key_name_of");
 }
 
+Result<std::vector<KeyUsage>> find_key_usage(const std::shared_ptr<detail::LogCore>& core) {
+  VARVE_TRY_ASSIGN(auto all, detail::KeyScan::run(core));
+  VARVE_TRY_ASSIGN(const auto values, detail::read_values(*core->storage, core->log));
+  if (!values.is_encrypted) return all;
+  const Cipher& cipher = *core->options.cipher;
+  const auto key = values.body.size() < cipher.overhead_bytes()
+                       ? std::nullopt
+                       : cipher.key_name_of(bytes(values.body));
+  if (!key) return detail::unnamed_key(std::string(detail::values_name));
+  auto place = std::ranges::lower_bound(all, *key, {}, &KeyUsage::key);
+  if (place == all.end() || place->key != *key) place = all.insert(place, KeyUsage{*key});
+  place->values = true;
+  return all;
+}
+
 Result<void> reencrypt(detail::LogEditor& log, const KeyUsage& usage) {
   if (const detail::SegmentMeta active = log.appender.active_meta();
       active.id != 0 && active.base_offset < usage.offsets.end.value)
@@ -40,7 +55,7 @@ Result<std::vector<KeyUsage>> Log::key_usage() const {
   VARVE_TRY(impl_->check_open());
   VARVE_TRY(check_names_keys(impl_->core->options));
   impl_->show_queued();
-  return detail::KeyScan::run(impl_->core);
+  return find_key_usage(impl_->core);
 }
 
 Result<void> Log::retire_key(std::uint32_t id) {
@@ -48,9 +63,10 @@ Result<void> Log::retire_key(std::uint32_t id) {
   const auto alive = impl_->in_use.lock();
   const Impl& log = *impl_;
   VARVE_TRY(log.check_retirable(id));
-  VARVE_TRY_ASSIGN(const auto all, detail::KeyScan::run(log.core));
+  VARVE_TRY_ASSIGN(const auto all, find_key_usage(log.core));
   for (const KeyUsage& usage : all) {
     if (usage.key.id != id) continue;
+    if (usage.values) VARVE_TRY(impl_->renew_values());
     if (usage.checkpoint) VARVE_TRY(log.reencrypt_checkpoint());
     if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(reencrypt(*log.editor, usage)));
   }
@@ -106,6 +122,11 @@ Result<void> Log::Impl::try_keys(bool unrelated) const {
   if (start < end) VARVE_TRY(try_record(end - 1));
   // The last record proves nothing if it is in plain text, damaged or compacted away.
   if (start < end && unrelated) VARVE_TRY(try_record(start));
+  if (core->current.facts()->has_values) {
+    const auto packed = detail::read_values(*core->storage, core->log);
+    if (packed)
+      VARVE_TRY(detail::key_error_of(detail::unpack_values(*packed, core->options.cipher.get())));
+  }
   auto state = detail::read_checkpoint(core).value_or(std::nullopt);
   return state ? detail::key_error_of(state->next()) : Result<void>();
 }

@@ -14,4 +14,5 @@ target_sources(
   sealer.cpp
   segment_ages.cpp
   segment_prefix.cpp
+  value_codec.cpp
   value_file.cpp)

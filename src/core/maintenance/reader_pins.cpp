@@ -204,13 +204,22 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
   return store_reader_pin(storage, {removal_of(name)}, core.log);
 }
 
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end) {
+Result<void> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy) {
+  const LogId log = copy.log;
   VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(from));
   if (has_readers) VARVE_TRY(create_readers_file(to));
   VARVE_TRY_ASSIGN(PinList pins, has_readers ? read_all_pins(from, log) : read_pins(from, log));
   if (pins.empty()) return {};
-  lower_pins(pins, end);
-  return PinFile(to, log).store(pins);
+  lower_pins(pins, {copy.next_offset});
+  // A reader's file marks the name as a reader's, and lets it commit on a full disk.
+  PinList writers;
+  for (NamedPin& pin : pins) {
+    if (has_readers && from.stat(reader_pin_file(pin.name)))
+      VARVE_TRY(store_reader_pin(to, {pin, copy.epoch()}, log));
+    else
+      writers.push_back(std::move(pin));
+  }
+  return writers.empty() ? Result<void>() : PinFile(to, log).store(writers);
 }
 
 }  // namespace varve::inline v0::detail

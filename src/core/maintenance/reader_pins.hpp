@@ -52,7 +52,7 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name);
 // Returns Errc::read_only unless the log has Options::reader_pins.
 Result<void> check_readers_may_pin(const StorageBackend& storage);
 
-// Copies all pins into a snapshot that ends at `end`.
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end);
+// Copies all pins into a snapshot with that manifest.
+Result<void> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy);
 
 }  // namespace varve::inline v0::detail

@@ -1,7 +1,6 @@
 #include "maintenance/value_file.hpp"
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -16,7 +15,6 @@
 #include "varve/detail/store/codec.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/spare_file.hpp"
-#include "varve/values.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -25,13 +23,13 @@ constexpr std::uint64_t values_magic = 0x4C41564556524156;  // "VARVEVAL"
 constexpr std::size_t values_header_bytes = 48;
 constexpr std::size_t values_checksum_bytes = 8;
 constexpr std::size_t values_frame_bytes = values_header_bytes + values_checksum_bytes;
-constexpr std::size_t value_fixed_bytes = 5;
+constexpr std::uint32_t values_encrypted_version = 2;
 constexpr std::size_t value_slots = 4;  // slot i belongs to pair i % 2, so twins are not neighbours
 constexpr std::uint64_t values_file_bytes_max = 16u << 20;
 
 struct ValueCopy {
   std::uint64_t generation = 0;
-  ValueMap values{};
+  PackedValues values{};
 };
 
 struct ValueCopies {
@@ -40,48 +38,20 @@ struct ValueCopies {
   bool is_settled = false;  // both twins have it, and the other pair has nothing
 };
 
-Error damaged_values(const std::string& what) {
-  return damage_error(std::string(values_name), what,
-                      "; run `varve salvage`, and then store the values again");
-}
-
-std::size_t value_entry_bytes(const ValueMap& values) noexcept {
-  std::size_t size = 0;
-  for (const auto& [name, value] : values) size += value_fixed_bytes + name.size() + value.size();
-  return size;
-}
-
-std::vector<std::byte> encode_values(const ValueMap& values, LogId log, std::uint64_t generation,
-                                     std::size_t slot_bytes) {
-  std::vector<std::byte> copy(values_frame_bytes + value_entry_bytes(values));
-  std::byte* at = copy.data();
+std::vector<std::byte> encode_values(const PackedValues& values, LogId log,
+                                     std::uint64_t generation, std::size_t slot_bytes) {
+  std::vector<std::byte> copy(values_frame_bytes + values.body.size());
+  std::byte* const at = copy.data();
   store_le(at, values_magic);
-  store_le<std::uint32_t>(at + 8, format_version);
+  store_le<std::uint32_t>(at + 8, values.is_encrypted ? values_encrypted_version : format_version);
   store_le(at + 12, static_cast<std::uint32_t>(copy.size()));
   store_le(at + 16, log.low);
   store_le(at + 24, log.high);
   store_le(at + 32, generation);
   store_le<std::uint64_t>(at + 40, slot_bytes);
-  at += values_header_bytes;
-  for (const auto& [name, value] : values) {
-    store_le(at, static_cast<std::uint32_t>(value.size()));
-    store_le(at + 4, static_cast<std::uint8_t>(name.size()));
-    at = put_bytes(put_bytes(at + value_fixed_bytes, bytes(name)), bytes(value));
-  }
-  store_le(at, checksum(Bytes(copy).first(copy.size() - values_checksum_bytes)));
+  std::byte* const end = put_bytes(at + values_header_bytes, bytes(values.body));
+  store_le(end, checksum(Bytes(copy).first(copy.size() - values_checksum_bytes)));
   return copy;
-}
-
-Result<ValueMap> decode_value_entries(Bytes entries) {
-  ValueMap values;
-  while (!entries.empty()) {
-    const auto fixed = take_bytes(entries, value_fixed_bytes);
-    const auto name = fixed ? take_bytes(entries, load_le<std::uint8_t>(fixed->data() + 4)) : fixed;
-    const auto value = name ? take_bytes(entries, load_le<std::uint32_t>(fixed->data())) : name;
-    if (!value) return damaged_values("a value exceeds its copy");
-    values.emplace(text(*name), text(*value));
-  }
-  return values;
 }
 
 // Returns nullopt if the slot is erased, torn or damaged.
@@ -93,13 +63,27 @@ Result<std::optional<ValueCopy>> decode_value_slot(Bytes slot, LogId log) {
   const Bytes checked = slot.first(size - values_checksum_bytes);
   if (checksum(checked) != load_le<std::uint64_t>(at + checked.size()))
     return std::optional<ValueCopy>();
-  VARVE_TRY(check_version(checked, std::string(values_name), "format"));
+  const bool is_encrypted = load_le<std::uint32_t>(at + 8) == values_encrypted_version;
+  if (!is_encrypted) VARVE_TRY(check_version(checked, std::string(values_name), "format"));
   if (LogId{load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)} != log)
     return damaged_values("the file belongs to another log");
   if (load_le<std::uint64_t>(at + 40) != slot.size())
     return damaged_values("the file has a wrong size");
-  VARVE_TRY_ASSIGN(ValueMap values, decode_value_entries(checked.subspan(values_header_bytes)));
+  PackedValues values{std::string(text(checked.subspan(values_header_bytes))), is_encrypted};
+  if (!is_encrypted) VARVE_TRY(unpack_values(values, nullptr));
   return std::optional<ValueCopy>({load_le<std::uint64_t>(at + 32), std::move(values)});
+}
+
+// Whether anything but the current pair's copies is left: plain text, or that of an earlier key.
+bool has_old_value_bytes(Bytes file, const ValueCopies& found) {
+  const std::size_t slot_bytes = file.size() / value_slots;
+  const std::size_t copy_bytes = values_frame_bytes + found.latest.values.body.size();
+  for (std::size_t slot = 0; slot < value_slots; ++slot) {
+    const Bytes rest = file.subspan(slot * slot_bytes, slot_bytes)
+                           .subspan(slot % 2 == found.pair ? copy_bytes : 0);
+    if (std::ranges::any_of(rest, [](std::byte one) { return one != std::byte{0}; })) return true;
+  }
+  return false;
 }
 
 // `file` has a size that read_value_file() accepts.
@@ -117,6 +101,8 @@ Result<ValueCopies> decode_value_file(Bytes file, LogId log) {
     found.pair = slot % 2;
   }
   if (valid == 0) return damaged_values("both copies of the values are damaged");
+  if (found.latest.values.is_encrypted && has_old_value_bytes(file, found))
+    found.is_settled = false;
   return found;
 }
 
@@ -129,13 +115,35 @@ Result<std::vector<std::byte>> read_value_file(const StorageFile& file) {
   return content;
 }
 
+// For a file that was not found. Damage to the manifest is reported by others.
+Result<void> check_values_unlisted(StorageBackend& storage) {
+  const auto manifest = load_manifest(storage);
+  if (!manifest.has_value())
+    return manifest.error() == Errc::corrupt ? Result<void>() : manifest.error();
+  if (*manifest && (*manifest)->has_values) return damaged_values("the file is missing");
+  return {};
+}
+
+Result<PackedValues> read_values_once(StorageBackend& storage, LogId log) {
+  const auto file = storage.open(values_name, OpenMode::read);
+  if (!file) {
+    if (!is_missing(file.error())) return file.error();
+    VARVE_TRY(check_values_unlisted(storage));
+    return PackedValues();
+  }
+  VARVE_TRY_ASSIGN(const std::vector<std::byte> content, read_value_file(**file));
+  VARVE_TRY_ASSIGN(ValueCopies found, decode_value_file(content, log));
+  return std::move(found.latest.values);
+}
+
 }  // namespace
 
-Result<const ValueMap*> ValueFile::load() {
+Result<const PackedValues*> ValueFile::load() {
   if (values_) return &*values_;
   const auto file = storage_->open(values_name, OpenMode::write);
   if (!file && !is_missing(file.error())) return file.error();
-  if (file) VARVE_TRY(recover(**file));
+  VARVE_TRY(file ? recover(**file) : check_values_unlisted(*storage_));
+  (void)storage_->remove(values_new_name);  // an interrupted change may have left plain text
   return values_ ? &*values_ : &values_.emplace();
 }
 
@@ -160,13 +168,8 @@ Result<void> ValueFile::recover(StorageFile& file) {
   return {};
 }
 
-Result<void> ValueFile::store(ValueMap values) {
-  const std::size_t size = value_entry_bytes(values);
-  if (size > values_bytes_max)
-    return Error(Errc::invalid_argument,
-                 "the values of the log would take " + std::to_string(size) +
-                     " bytes, and the limit is " + std::to_string(values_bytes_max) +
-                     "; remove some, or store large ones as records or a checkpoint");
+Result<void> ValueFile::store(PackedValues values) {
+  const std::size_t size = values.body.size();
   Result<std::unique_ptr<StorageFile>> file = std::unique_ptr<StorageFile>();
   if (values_frame_bytes + size <= slot_bytes_) file = storage_->open(values_name, OpenMode::write);
   if (!file && !is_missing(file.error())) return file.error();
@@ -176,8 +179,11 @@ Result<void> ValueFile::store(ValueMap values) {
   return {};
 }
 
-Result<void> ValueFile::overwrite(StorageFile& file, const ValueMap& values) {
-  const std::vector<std::byte> copy = encode_values(values, log_, ++generation_, slot_bytes_);
+Result<void> ValueFile::overwrite(StorageFile& file, const PackedValues& values) {
+  std::vector<std::byte> copy = encode_values(values, log_, ++generation_, slot_bytes_);
+  // Whole slots, so that neither plain text nor the data of a retired key stays behind.
+  if (values.is_encrypted) copy.resize(slot_bytes_);
+  const std::vector<std::byte> erased(values.is_encrypted ? slot_bytes_ : values_header_bytes);
   const auto write_pair = [&](std::size_t pair, Bytes data) -> Result<void> {
     for (std::size_t slot = pair; slot < value_slots; slot += 2)
       VARVE_TRY(file.write_at({slot * slot_bytes_}, data));
@@ -187,12 +193,11 @@ Result<void> ValueFile::overwrite(StorageFile& file, const ValueMap& values) {
   VARVE_TRY(synced([&] { return file.sync(); }));
   pair_ = 1 - pair_;
   // The values are durable without this, and the next load() repeats it if it is lost.
-  constexpr std::array<std::byte, values_header_bytes> erased{};
   (void)guarded([&] { (void)write_pair(1 - pair_, erased); });
   return {};
 }
 
-Result<void> ValueFile::replace(const ValueMap& values, std::size_t slot_bytes) {
+Result<void> ValueFile::replace(const PackedValues& values, std::size_t slot_bytes) {
   const std::vector<std::byte> copy = encode_values(values, log_, ++generation_, slot_bytes);
   std::vector<std::byte> content(value_slots * slot_bytes);
   for (std::size_t slot = 0; slot < value_slots; slot += 2)
@@ -216,22 +221,18 @@ Result<void> ValueFile::synced(const std::function<Result<void>()>& sync) noexce
   return result;
 }
 
-Result<ValueMap> read_values(StorageBackend& storage, LogId log) {
-  // One read can see a pair before it is written and the other after it is erased.
+Result<PackedValues> read_values(StorageBackend& storage, LogId log) {
+  // One read can see a pair before it is written and the other after it is erased, or miss the file
+  // just before it is created and listed.
   for (int attempt = 1;; ++attempt) {
-    const auto file = storage.open(values_name, OpenMode::read);
-    if (!file) return is_missing(file.error()) ? Result<ValueMap>(ValueMap()) : file.error();
-    VARVE_TRY_ASSIGN(const std::vector<std::byte> content, read_value_file(**file));
-    auto found = decode_value_file(content, log);
-    if (found) return std::move(found->latest.values);
-    if (attempt == attempts_beside_writer) return found.error();
+    auto read = read_values_once(storage, log);
+    if (read || read.error() != Errc::corrupt || attempt == attempts_beside_writer) return read;
   }
 }
 
 Result<std::optional<Damage>> check_values(StorageBackend& storage, LogId log) {
   // The inventory reports a link or directory under this name.
-  const auto status = storage.stat(values_name);
-  if (status ? status->kind != FileKind::file : is_missing(status.error()))
+  if (const auto status = storage.stat(values_name); status && status->kind != FileKind::file)
     return std::optional<Damage>();
   const auto read = read_values(storage, log);
   if (read) return std::optional<Damage>();
@@ -240,9 +241,11 @@ Result<std::optional<Damage>> check_values(StorageBackend& storage, LogId log) {
   return std::optional(file_damage(name, without_name(read.error().context(), name)));
 }
 
-Result<void> copy_values(StorageBackend& from, StorageBackend& to, LogId log) {
-  VARVE_TRY_ASSIGN(ValueMap values, read_values(from, log));
-  return values.empty() ? Result<void>() : ValueFile(to, log).store(std::move(values));
+Result<bool> copy_values(StorageBackend& from, StorageBackend& to, LogId log) {
+  VARVE_TRY_ASSIGN(PackedValues values, read_values(from, log));
+  if (!values.exists()) return false;
+  VARVE_TRY(ValueFile(to, log).store(std::move(values)));
+  return true;
 }
 
 }  // namespace varve::inline v0::detail

@@ -8,18 +8,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
-#include <string>
 
+#include "maintenance/value_codec.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/observer.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
 namespace varve::inline v0::detail {
-
-using ValueMap = std::map<std::string, std::string, std::less<>>;
 
 // The writer's handle to the file. The caller holds the log's lock. Not thread-safe. After
 // has_failed(), it must not be used again.
@@ -29,25 +26,28 @@ class ValueFile {
 
   // Returns the durable values. The first call that succeeds reads them, and repairs the slots.
   // Errors: Errc::corrupt, Errc::unsupported_format, or the storage's.
-  Result<const ValueMap*> load();
+  Result<const PackedValues*> load();
 
   // Durably replaces all values; load() has succeeded, or there is no file. After an error the file
-  // holds the old or the new ones. Errc::invalid_argument: they exceed values_bytes_max.
-  Result<void> store(ValueMap values);
+  // holds the old or the new ones.
+  Result<void> store(PackedValues values);
+
+  // Whether the file was found or created.
+  bool exists() const noexcept { return slot_bytes_ != 0; }
 
   // Whether a sync has failed, or a write for a reason that is not transient.
   bool has_failed() const noexcept { return failed_; }
 
  private:
   Result<void> recover(StorageFile& file);
-  Result<void> overwrite(StorageFile& file, const ValueMap& values);
-  Result<void> replace(const ValueMap& values, std::size_t slot_bytes);
+  Result<void> overwrite(StorageFile& file, const PackedValues& values);
+  Result<void> replace(const PackedValues& values, std::size_t slot_bytes);
   Result<void> written(Result<void> result) noexcept;
   Result<void> synced(const std::function<Result<void>()>& sync) noexcept;
 
   StorageBackend* storage_;
   LogId log_;
-  std::optional<ValueMap> values_{};
+  std::optional<PackedValues> values_{};
   std::uint64_t generation_ = 0;
   std::size_t slot_bytes_ = 0;  // 0: there is no file
   std::size_t pair_ = 0;        // holds the durable values
@@ -56,12 +56,12 @@ class ValueFile {
 
 // Reads the values without modifying anything, also while a writer is running. Errors: as
 // ValueFile::load().
-Result<ValueMap> read_values(StorageBackend& storage, LogId log);
+Result<PackedValues> read_values(StorageBackend& storage, LogId log);
 
-// Describes the file's damage if it has no valid copy.
+// Describes the file's damage if it has no valid copy, or is missing although the manifest lists it.
 Result<std::optional<Damage>> check_values(StorageBackend& storage, LogId log);
 
-// For a snapshot.
-Result<void> copy_values(StorageBackend& from, StorageBackend& to, LogId log);
+// For a snapshot. Returns whether `to` has got the file.
+Result<bool> copy_values(StorageBackend& from, StorageBackend& to, LogId log);
 
 }  // namespace varve::inline v0::detail

@@ -79,7 +79,8 @@ Result<std::uint64_t> restore_folder(Volume& from, const std::string& folder,
     VARVE_TRY(target.add_producers(folder, *producers));
   if (is_blank_folder(from.describe(), folder)) return std::uint64_t{0};
   const auto source = from.open(folder, false);
-  const auto copied = source.has_value() ? restore(**source, *to) : source.error();
+  const auto copied =
+      source.has_value() ? restore(**source, *to, {.epoch = CopyEpoch::next}) : source.error();
   if (copied) return copied->bytes;
   if (!lacks_log(copied.error())) return copied.error();
   return Error(varve::Errc::corrupt, from.describe() + "/" + folder + " is missing");

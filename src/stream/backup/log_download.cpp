@@ -74,10 +74,9 @@ Result<LogPart> LogDownload::take_previous(OffsetRange offsets) {
   VARVE_TRY_ASSIGN(const auto from, open_file_storage(options_.previous / folder_, false));
   const std::string scratch = target_.new_scratch(folder_);
   VARVE_TRY_ASSIGN(const auto to, target_.storage(scratch));
-  const auto renew = [this](std::uint64_t, std::uint64_t) { client_.renew_if_due(); };
-  VARVE_TRY(snapshot(
-      *from, *to,
-      {.share = options_.share, .time_percent = 100, .progress = renew, .offsets = offsets}));
+  SnapshotOptions how = part_options(options_.share, offsets);
+  how.progress = [this](std::uint64_t, std::uint64_t) { client_.renew_if_due(); };
+  VARVE_TRY(snapshot(*from, *to, how));
   return verified(scratch);
 }
 
@@ -102,13 +101,13 @@ Result<LogPart> LogDownload::join(std::vector<LogPart> parts, const LogPart& loc
     VARVE_TRY(client_.keep_alive());
     VARVE_TRY_ASSIGN(const auto from, target_.storage(part.scratch));
     VARVE_TRY_ASSIGN(auto to, target_.add(sealed));
-    VARVE_TRY(snapshot(*from, *to, {.time_percent = 100, .offsets = part.offsets}));
+    VARVE_TRY(snapshot(*from, *to, part_options(true, part.offsets)));
     if (part.scratch != local.scratch) VARVE_TRY(target_.remove(part.scratch));
     return to;
   };
   const std::string scratch = target_.new_scratch(folder_);
   VARVE_TRY_ASSIGN(const auto joined, target_.storage(scratch));
-  VARVE_TRY(join_snapshots(next, *joined, start));
+  VARVE_TRY(join_snapshots(next, *joined, start, CopyEpoch::next));
   if (options_.share) VARVE_TRY(share_equal_files(*joined));
   VARVE_TRY_ASSIGN(log, Log::open(joined, how));
   VARVE_TRY(pin_at_start(log, pins));

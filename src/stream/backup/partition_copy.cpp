@@ -61,8 +61,7 @@ Result<void> write_partition(const Context& context, const PartitionView& view,
                              const BackupPartition& wanted, std::int64_t deleting_below,
                              const std::shared_ptr<StorageBackend>& to) {
   VARVE_TRY(check_has_cut(view, wanted));
-  VARVE_TRY_ASSIGN(const SnapshotReport taken,
-                   view.log->core().snapshot(*to, {.time_percent = 100}));
+  VARVE_TRY_ASSIGN(const SnapshotReport taken, view.log->core().snapshot(*to, part_options(true)));
   const Offset start = std::max(as_offset(wanted.start), taken.offsets.begin);
   if (as_number(start) > std::max(wanted.start, std::min(deleting_below, wanted.end)))
     return Error(backup_state_lost, "records were deleted before they were copied");
@@ -73,10 +72,17 @@ Result<void> write_archived(const Context& context, const PartitionView& view,
                             const BackupPartition& wanted, const Log& segment,
                             const std::shared_ptr<StorageBackend>& to) {
   if (wanted.hold != 0) VARVE_TRY(check_has_cut(view, wanted));
-  VARVE_TRY_ASSIGN(const SnapshotReport taken,
-                   segment.snapshot(*to, {.share = false, .time_percent = 100}));
+  VARVE_TRY_ASSIGN(const SnapshotReport taken, segment.snapshot(*to, part_options(false)));
   if (wanted.hold == 0 || taken.offsets.end <= as_offset(wanted.end)) return {};
   return trim_to_cut(context, wanted, taken.offsets.begin, to);
+}
+
+SnapshotOptions part_options(bool share, std::optional<OffsetRange> offsets) {
+  return {.share = share,
+          .time_percent = 100,
+          .offsets = offsets,
+          .verify = false,
+          .epoch = CopyEpoch::next};
 }
 
 Options backup_log_options() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "stream/backup/backup_messages.hpp"
 #include "stream/backup/prepared_log.hpp"
@@ -34,6 +35,10 @@ VARVE_EXPORT Result<void> write_partition(const Context& context, const Partitio
 Result<void> write_archived(const Context& context, const PartitionView& view,
                             const BackupPartition& wanted, const Log& segment,
                             const std::shared_ptr<StorageBackend>& to);
+
+// For a snapshot that is one step of a backup. The download verifies the result, and a restored
+// broker chooses its own leader epochs.
+SnapshotOptions part_options(bool share, std::optional<OffsetRange> offsets = {});
 
 // For editing a copy of a partition's log.
 Options backup_log_options();

@@ -44,10 +44,11 @@ Result<PackedSegment> pack_segment(const Log& log, const SegmentInfo& segment, O
     return Error(Errc::invalid_argument, "PushOptions::attach returned more than 64 MiB");
   const auto copy = make_memory_storage();
   NoEvents no_events;
-  const SnapshotOptions options{.share = false,
-                                .time_percent = 100,
+  const SnapshotOptions options{.time_percent = 100,
                                 .logger = &no_events,
-                                .offsets = OffsetRange{begin, segment.offsets.end}};
+                                .offsets = OffsetRange{begin, segment.offsets.end},
+                                .verify = false,  // check_frames() does
+                                .epoch = CopyEpoch::next};
   VARVE_TRY_ASSIGN(const SnapshotReport report, log.snapshot(*copy, options));
   if (report.offsets.end != segment.offsets.end) {
     return Error(std::make_error_code(std::errc::resource_unavailable_try_again),

@@ -29,6 +29,11 @@ inline Result<Frame> take_intact_frame(SegmentWalk& walk, const SegmentFile& fil
   return frame;
 }
 
+inline Error unnamed_key(const std::string& file) {
+  return {Errc::unsupported_format,
+          file + ": the cipher cannot name the key of this data; use the cipher that wrote it"};
+}
+
 class KeyScan {
  public:
   // See Log::key_usage. The log has a cipher.
@@ -110,9 +115,7 @@ class KeyScan {
 
   Result<KeyUsage*> find(std::optional<CipherKeyName> key, const std::string& file) {
     if (key) return &found_.try_emplace(*key, KeyUsage{*key}).first->second;
-    return Error(
-        Errc::unsupported_format,
-        file + ": the cipher cannot name the key of this data; use the cipher that wrote it");
+    return unnamed_key(file);
   }
 
   LogCore& core_;

@@ -35,6 +35,15 @@ struct EpochStart {
   std::uint64_t offset = 0;
 };
 
+// The epoch in which a copy continues, if its last one is `epoch`. The original and other copies
+// continue from there too, so it is far ahead and random: one of 2^28 at first. The range shrinks
+// with the square of the epochs that are left, so that they last for 100,000 copies of copies.
+constexpr std::uint32_t epoch_of_copy(std::uint32_t epoch, std::uint64_t random) noexcept {
+  const std::uint64_t left = ~epoch;
+  const std::uint64_t range = std::max<std::uint64_t>(left * left >> 36, 1);
+  return epoch + static_cast<std::uint32_t>(1 + range / 256 + random % range);
+}
+
 // A segment that no longer belongs to the log and whose file is to go.
 struct DroppedSegment {
   std::uint64_t id = 0;
@@ -64,6 +73,12 @@ struct ManifestFacts {
 
   // A writer without a cipher must not add records or checkpoints.
   bool encrypted = false;
+
+  // A backup or a restored log that no writer has opened yet. That writer skips epochs.
+  bool is_copy = false;
+
+  // The file of values exists, so its absence is damage.
+  bool has_values = false;
 
   // What stands after the end of the last segment, and the files of those dropped, must go before
   // anything is done with the log: see truncate_suffix.hpp.
@@ -221,6 +236,8 @@ inline constexpr std::uint32_t flag_replicated = 4;
 inline constexpr std::uint32_t flag_truncating = 8;
 inline constexpr std::uint32_t flag_encrypted = 16;
 inline constexpr std::uint32_t flag_checkpoint = 32;  // only in version 4
+inline constexpr std::uint32_t flag_copy = 64;
+inline constexpr std::uint32_t flag_values = 128;
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -368,11 +385,12 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   store_le(at + 32, manifest.generation);
   store_le(at + 40, manifest.start_offset);
   store_le(at + 48, manifest.next_segment_id);
-  store_le(at + 56, (manifest.clean ? flag_clean : 0u) |
-                        (manifest.salvaging ? flag_salvaging : 0u) |
-                        (manifest.replicated ? flag_replicated : 0u) |
-                        (manifest.encrypted ? flag_encrypted : 0u) |
-                        (manifest.truncating ? flag_truncating : 0u));
+  store_le(at + 56,
+           (manifest.clean ? flag_clean : 0u) | (manifest.salvaging ? flag_salvaging : 0u) |
+               (manifest.replicated ? flag_replicated : 0u) |
+               (manifest.encrypted ? flag_encrypted : 0u) | (manifest.is_copy ? flag_copy : 0u) |
+               (manifest.has_values ? flag_values : 0u) |
+               (manifest.truncating ? flag_truncating : 0u));
   store_le(at + 60, static_cast<std::uint32_t>(manifest.epochs.size()));
   store_le(at + 64, static_cast<std::uint32_t>(manifest.segments.size()));
   store_le(at + 68, static_cast<std::uint32_t>(manifest.dropped.size()));
@@ -458,6 +476,8 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   manifest.salvaging = (flags & flag_salvaging) != 0;
   manifest.replicated = (flags & flag_replicated) != 0;
   manifest.encrypted = (flags & flag_encrypted) != 0;
+  manifest.is_copy = (flags & flag_copy) != 0;
+  manifest.has_values = (flags & flag_values) != 0;
   manifest.truncating = (flags & flag_truncating) != 0;
   manifest.next_offset = load_le<std::uint64_t>(at + 72);
   manifest.next_sequence = load_le<std::uint64_t>(at + 80);

@@ -34,6 +34,7 @@ struct Inventory {
   std::vector<std::string> checkpoints{};  // names
   std::vector<std::string> free_files{};   // names
   bool has_replica_state = false;
+  bool has_value_file = false;
   std::vector<std::string> unknown{};
   std::vector<Damage> misplaced{};  // links, directories and the like under a name of varve's
 
@@ -123,6 +124,7 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
     if (is_checkpoint_name(entry.name)) inventory.checkpoints.push_back(entry.name);
     if (entry.name.ends_with(free_suffix)) inventory.free_files.push_back(entry.name);
     if (entry.name == replica_name) inventory.has_replica_state = true;
+    if (entry.name == values_name) inventory.has_value_file = true;
     if (segment) inventory.segments.push_back({segment->value, status.size});
     if (compacted) inventory.compacted.push_back({compacted->value, status.size});
   }

@@ -39,7 +39,8 @@ struct Recovered {
   std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
   // Reading: those before it that the manifest does not know as sealed.
   std::vector<TailSegment> sealed_tail{};
-  bool was_idle = false;  // writing: `active` ends in a header that proves it durable
+  bool was_idle = false;        // writing: `active` ends in a header that proves it durable
+  bool has_value_file = false;  // writing
 };
 
 // Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
@@ -425,6 +426,17 @@ inline void forget_deleted(Manifest& manifest, const Inventory& inventory) {
   });
 }
 
+// Gives a copy epochs of its own. They are durable before a record or a reader's pin can have them.
+inline Result<void> adopt_copy(StorageBackend& storage, Manifest& manifest,
+                               const Options& options) {
+  const std::uint64_t random = random_bits(options.environment.get());
+  if (!options.replicator)
+    manifest.begin_epoch(epoch_of_copy(manifest.epoch(), random), manifest.next_offset);
+  manifest.is_copy = false;
+  ++manifest.generation;
+  return store_in_any_room(storage, manifest);
+}
+
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
                                              std::uint64_t resumable_lease) {
   VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
@@ -461,6 +473,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   recovered.report = report_of(found);
   recovered.end = found.end;
   recovered.durable_offset = found.end.next_offset;
+  recovered.has_value_file = found.inventory.has_value_file;
   if (found.manifest.clean) {
     recovered.manifest = std::move(found.manifest);
     recovered.manifest.journal = {};
@@ -468,6 +481,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   } else {
     VARVE_TRY(settle_tail(storage, options, found, recovered, resumable_lease));
   }
+  if (recovered.manifest.is_copy) VARVE_TRY(adopt_copy(storage, recovered.manifest, options));
   if (!recovered.manifest.dropped.empty()) {
     found.tail.clear();  // closes what is about to be removed
     VARVE_TRY(remove_left(storage, recovered.manifest));

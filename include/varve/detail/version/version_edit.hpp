@@ -19,6 +19,7 @@ struct FactsEdit {
   bool clean = false;
   std::optional<bool> encrypted{};
   std::optional<bool> replicated{};
+  std::optional<bool> has_values{};
   std::optional<JournalMark> journal{};
   // The entry for the segment after the sealed ones. It loses to that of a later segment.
   std::optional<SegmentMeta> tail{};
@@ -94,6 +95,7 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
   facts.clean = edit.clean;
   facts.encrypted = edit.encrypted.value_or(facts.encrypted);
   facts.replicated = edit.replicated.value_or(facts.replicated);
+  facts.has_values = edit.has_values.value_or(facts.has_values);
   if (edit.journal) facts.journal = *edit.journal;
   // A replay would bring back what was cut, and a closed log needs none.
   if (edit.cuts_files || edit.clean) facts.journal = {};

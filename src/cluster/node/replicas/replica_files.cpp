@@ -120,7 +120,8 @@ Result<void> link_replica(stream::Volume& volume, const std::string& folder,
                           const std::string& copy) {
   VARVE_TRY_ASSIGN(const auto from, volume.open(folder, false));
   VARVE_TRY_ASSIGN(const auto to, volume.open(copy, true));
-  const auto taken = snapshot(*from, *to, {.time_percent = 100});
+  const auto taken = snapshot(
+      *from, *to, {.share = true, .time_percent = 100, .verify = false, .epoch = CopyEpoch::next});
   if (taken) return {};
   // A snapshot reads and copies the last segment. Neither must keep a replica from catching up.
   if (taken.error() != varve::Errc::corrupt && taken.error() != varve::Errc::no_space)
