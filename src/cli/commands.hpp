@@ -53,6 +53,7 @@ struct ReadCommand {
 struct LookCommand {
   std::filesystem::path directory{};
   bool json = false;
+  std::shared_ptr<const Cipher> cipher{};  // info only
 };
 
 struct TrimCommand {

@@ -12,7 +12,9 @@
 #include "pin.hpp"
 #include "segments.hpp"
 #include "terminal.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/log.hpp"
+#include "varve/values.hpp"
 
 namespace varve::cli {
 namespace {
@@ -23,7 +25,21 @@ std::optional<CheckpointInfo> checkpoint_of(const Log& log) {
   return checkpoint ? std::optional(checkpoint->info()) : std::nullopt;
 }
 
-void print_json(const Log& log, const std::vector<NamedPin>& pins,
+// Names and sizes only, because the output of this command ends up in reports. Null if unreadable.
+Json json_of_values(const Result<ValueMap>& values) {
+  if (!values) return nullptr;
+  Json json = Json::array();
+  for (const auto& [name, value] : *values)
+    json.push_back({{"name", json_of(name)}, {"bytes", value.size()}});
+  return json;
+}
+
+bool lacks_key(const Result<ValueMap>& values) {
+  return !values && values.error() == Errc::unsupported_format &&
+         detail::cause_of(values.error()) == detail::Cause::key;
+}
+
+void print_json(const Log& log, const std::vector<NamedPin>& pins, const Result<ValueMap>& values,
                 const std::vector<CipherKeyName>& keys, const std::string& directory,
                 Output& output) {
   Json pins_json = Json::array();
@@ -40,6 +56,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins,
                      {"segments", json_of(segments)},
                      {"recovery", json_of(log.recovery())},
                      {"pins", pins_json},
+                     {"values", json_of_values(values)},
                      {"keys", json_of(keys)},
                      {"checkpoint", json_of(checkpoint_of(log))}};
   output.line(json.dump());
@@ -61,7 +78,7 @@ void print_recovery(const RecoveryReport& report, Output& output) {
   for (const std::string& file : report.unknown_files) output.line("unknown   " + file);
 }
 
-void print_text(const Log& log, const std::vector<NamedPin>& pins,
+void print_text(const Log& log, const std::vector<NamedPin>& pins, const Result<ValueMap>& values,
                 const std::vector<CipherKeyName>& keys, Output& output) {
   const std::vector<SegmentInfo> segments = log.segments();
   // Of which some may have no record: compaction and salvage leave gaps. Verifying counts records.
@@ -76,6 +93,10 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins,
   if (const auto checkpoint = checkpoint_of(log)) output.line("state     " + to_text(*checkpoint));
   for (const CipherKeyName key : keys) output.line("key       " + to_text(key));
   for (const NamedPin& pin : pins) output.line("pin       " + to_text(pin, log));
+  if (lacks_key(values)) output.line("values    encrypted; --key-file lists them");
+  if (values)
+    for (const auto& [name, value] : *values)
+      output.line(fmt::format("value     {}, {} bytes", name, value.size()));
   for (const SegmentInfo& segment : segments)
     output.line(fmt::format("segment   {} [{}, {}) {} bytes, newest {}, {}", segment.file,
                             segment.offsets.begin.value, segment.offsets.end.value, segment.bytes,
@@ -86,18 +107,22 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins,
 }  // namespace
 
 Exit run_info(const LookCommand& command) {
-  const Result<Log> log = Log::open(command.directory, looking());
+  Options options = looking();
+  options.cipher = command.cipher;
+  const Result<Log> log = Log::open(command.directory, options);
   if (!log) return fail(log.error());
   const auto keys = log->key_names();
   if (!keys) return fail(keys.error());
   const auto pins = log->pins();
   const std::vector<NamedPin> shown = pins.value_or(std::vector<NamedPin>());
+  const auto values = load_values(*log);
   Output output;
   if (command.json)
-    print_json(*log, shown, *keys, command.directory.string(), output);
+    print_json(*log, shown, values, *keys, command.directory.string(), output);
   else
-    print_text(*log, shown, *keys, output);
+    print_text(*log, shown, values, *keys, output);
   if (!pins) return output.finish(fail(pins.error()));
+  if (!values && (command.cipher || !lacks_key(values))) return output.finish(fail(values.error()));
   return output.finish(log->recovery().lost.empty() ? Exit::ok : Exit::corrupt);
 }
 

@@ -84,6 +84,16 @@ void add_look(Command& varve, const std::string& name, const std::string& summar
   command.on_run([&look, function] { return function(look); });
 }
 
+void add_info(Command& varve) {
+  Command& command =
+      varve.add_command("info", "Show offsets, segments and whether the log was closed cleanly");
+  auto& look = command.state<LookCommand>();
+  add_directory(command, look.directory);
+  add_json(command, look.json);
+  add_key_file(command, look.cipher);
+  command.on_run([&look] { return run_info(look); });
+}
+
 void add_stats(Command& varve) {
   Command& command = varve.add_command("stats", "Show the size and the offsets of a log");
   auto& stats = command.state<StatsCommand>();
@@ -176,13 +186,12 @@ void add_backup(Command& varve) {
                      "Directory of the log or broker; may be left out with --broker or a profile")
       .optional();
   command.flag("--copy", copy.copy,
-               "Copy all files. By default, sealed segments are hard links where possible, and "
-               "share their data, owner and mode with the log");
+               "With --previous, copy unchanged segments instead of hard-linking them");
   command.flag("--full-speed", copy.full_speed,
-               "Disable throttling. By default, the backup pauses 75% of the time to protect "
-               "append latency");
+               "Disable throttling. While a writer is running, the backup pauses 75% of the time "
+               "to protect append latency");
   command.footer(
-      "Linked segments are not read. Run 'varve verify TO' to check the backup of a log.\n"
+      "The backup of a log is a verified copy, and fails if the log is damaged.\n"
       "A running broker is copied through its Kafka listener, with its whole cluster. Its backup "
       "is verified, and has links only to the one in --previous.");
   on_backup(command, copy);
@@ -203,8 +212,7 @@ void add_record_commands(Command& varve) {
 }
 
 void add_inspection_commands(Command& varve) {
-  add_look(varve, "info", "Show offsets, segments and whether the log was closed cleanly",
-           run_info);
+  add_info(varve);
   add_stats(varve);
   add_look(varve, "verify", "Check every byte of a log or broker and report all damage",
            run_verify);

@@ -1,9 +1,11 @@
 // What the commands do with a log's checkpoint.
+#include <filesystem>
 #include <string>
 
 #include "command.hpp"
 #include "log_dir.hpp"
 #include "support/catch.hpp"
+#include "varve/values.hpp"
 
 using namespace varve::test;
 
@@ -23,4 +25,16 @@ TEST_CASE("cli: a checkpoint is shown and backed up, and limits a trim", "[cli][
   const LogDir backup;
   REQUIRE(run_varve({"backup", dir.path(), backup.path()}).exit == ok);
   CHECK(json_of(run_varve({"verify", backup.path(), "--json"}))["checkpoint"]["offset"] == 6);
+}
+
+TEST_CASE("cli: info names the values, and reports their loss", "[cli][values]") {
+  const LogDir dir;
+  {
+    varve::Log log = dir.open();
+    REQUIRE(store_value(log, "vote", varve::bytes("7 node-2")));
+  }
+  CHECK(run_varve({"info", dir.path()}).out.find("value     vote, 8 bytes") != std::string::npos);
+  CHECK(json_of(run_varve({"info", dir.path(), "--json"}))["values"][0]["name"] == "vote");
+  std::filesystem::remove(std::filesystem::path(dir.path()) / "VALUES");
+  CHECK(run_varve({"info", dir.path()}).exit == corrupt);
 }
