@@ -5,13 +5,16 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "raft/consensus/members.hpp"
 #include "raft/consensus/state_keeper.hpp"
 #include "raft/node/idle.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/log_import.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/log.hpp"
@@ -24,8 +27,31 @@ namespace fs = std::filesystem;
 // No node has this address, so the first that opens the replica replaces it.
 constexpr const char* imported_address = "imported";
 
+// An archive's push sets its pin as a reader does, but moves it with Log::pin.
+constexpr std::string_view own_pin_prefix = "varve.";
+
+// A position below the log's start stays there, so that its reader learns of the deleted records.
+Result<void> add_imported_readers(PersistentState& state, const std::vector<NamedPin>& readers) {
+  for (const NamedPin& reader : readers) {
+    const ChangeReader open{.kind = ChangeReader::Kind::open,
+                            .name = reader.name,
+                            .owner = state.id,
+                            .offset = std::min(reader.offset.value, state.offset),
+                            .generation = state.readers.table.generation};
+    auto table = changed_table(state.readers.table, open, state.id);
+    if (!table)
+      return Error(Errc::invalid_argument,
+                   "the log has " + std::to_string(readers.size()) +
+                       " named readers, whose positions exceed the 8 KiB of a replicated log; "
+                       "remove some with Log::remove_reader");
+    state.readers.table = *std::move(table);
+  }
+  return {};
+}
+
 // Ends the log with a committed entry of a new term, and makes the replica its only member.
-Result<void> found_imported_group(ReplicaLog& log, Epoch last_epoch, Environment* environment) {
+Result<void> found_imported_group(ReplicaLog& log, Epoch last_epoch,
+                                  const std::vector<NamedPin>& readers, Environment* environment) {
   if (last_epoch.value >= term_max - 2)
     return Error(Errc::invalid_argument, "the log has reached the maximum epoch");
   std::array<std::byte, own_head_bytes + 8> barrier{};
@@ -41,6 +67,7 @@ Result<void> found_imported_group(ReplicaLog& log, Epoch last_epoch, Environment
   state.offset = log.end().offset.value;
   state.members = {{state.id, imported_address, MemberRole::voter}};
   state.arrived = true;
+  VARVE_TRY(add_imported_readers(state, readers));
   return log.save(encode(state));
 }
 
@@ -63,9 +90,17 @@ Result<void> build_replica(ReplicaImage& image, const Log& source, const fs::pat
     VARVE_TRY(idle->log().receive_image(part));
   }
   VARVE_TRY(idle->log().install_image());
-  VARVE_TRY(found_imported_group(idle->log(), std::max(source.epoch(), log.epoch()),
-                                 given.environment.get()));
-  VARVE_TRY_ASSIGN(const auto pins, source.pins());
+  VARVE_TRY(detail::import_values(source, log));
+  VARVE_TRY_ASSIGN(const auto named, source.pins());
+  std::vector<NamedPin> readers;
+  std::vector<NamedPin> pins;
+  for (const NamedPin& pin : named) {
+    VARVE_TRY_ASSIGN(const bool is_reader, detail::is_reader_position(source, pin.name));
+    (is_reader && !pin.name.starts_with(own_pin_prefix) ? readers : pins).push_back(pin);
+  }
+  Environment* const environment = given.environment.get();
+  const Epoch last_epoch = std::max(detail::epoch_to_continue(source, environment), log.epoch());
+  VARVE_TRY(found_imported_group(idle->log(), last_epoch, readers, environment));
   for (const NamedPin& pin : pins)
     VARVE_TRY(log.pin(pin.name, std::clamp(pin.offset, log.start_offset(), log.end_offset()),
                       {pin.expire_after}));
