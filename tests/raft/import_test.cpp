@@ -37,7 +37,8 @@ TEST_CASE("import: values are kept, and a named reader resumes on any member", "
   for (Machine& machine : machines) {
     machine.start();
     Options options;
-    options.replicator = machine.node->replicator("test", {.seeds = {machines[0].address}});
+    options.replicator =
+        machine.node->replicator("test", {.seeds = {machines[0].address}, .forwards = true});
     machine.log = open_log(machine.directory.path() / "log", options);
   }
   const Log& first = *machines[0].log;
