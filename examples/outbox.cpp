@@ -49,7 +49,9 @@ void relay(const char* path, std::uint64_t orders) {
   varve::Reader outbox = log.open_reader("outbox").value();
   std::cout.exceptions(std::ios::badbit);  // stands in for a broker or a web service
   while (const auto order = outbox.next().value()) {
-    std::cout << order->offset << ' ' << varve::text(order->value.value()) << std::endl;
+    // The receiver drops repeats by this id. A restored log uses offsets again, but no epoch.
+    std::cout << order->offset << ' ' << varve::text(order->value.value())
+              << " id=" << order->epoch.value << '-' << order->offset << std::endl;
     if (orders % 100 == 0) outbox.commit().value();
     if (--orders == 0) break;
   }
