@@ -55,6 +55,20 @@ TEST_CASE("truncate_suffix: the rest of the file is freed once it is unused", "[
   CHECK(read_values(log, {}).size() == 1500);
 }
 
+TEST_CASE("truncate_suffix: a later segment with the file's name is not cut", "[log][truncate]") {
+  LargeSegment large;
+  Log& log = large.log;
+  REQUIRE(log.truncate_suffix({1500}));
+  const std::string shortened = log.segments().front().file;
+  REQUIRE(log.truncate_suffix({0}));
+  for (int i = 0; i < 2000; ++i) REQUIRE(append_text(log, LargeSegment::value_at(i)));
+  REQUIRE(log.segments().front().file == shortened);
+  REQUIRE(log.close());
+
+  CHECK(verify(*large.storage).value().intact());
+  CHECK(read_values(open_log(large.storage, {}), {}).size() == 2000);
+}
+
 TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log][truncate]") {
   LargeSegment large;
   Log& log = large.log;
