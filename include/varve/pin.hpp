@@ -12,6 +12,8 @@
 
 namespace varve::inline v0 {
 
+class [[nodiscard]] Pin;  // here, because gcc 12 refuses it beside VARVE_EXPORT
+
 inline constexpr std::size_t pin_name_bytes_max = 255;
 inline constexpr std::size_t named_pins_max = 4096;  // in one log
 

@@ -14,6 +14,8 @@
 
 namespace varve::inline v0 {
 
+class [[nodiscard]] Subscription;  // here, because gcc 12 refuses it beside VARVE_EXPORT
+
 // Called with one record after the other, in order of their offsets, on the subscription's own
 // thread; the record is valid during the call. Returns whether it wants more. It may append, to
 // this log too, and destroy its own subscription, which makes that call the last.
