@@ -18,6 +18,7 @@
 #include "varve/detail/journal/replay.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/write_ahead.hpp"
 
 namespace varve::inline v0 {
 
@@ -219,6 +220,7 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   const std::shared_ptr<LogCore>& core = impl_->core;
   VARVE_TRY(impl_->await_queued(from));
   refresh(*core);
+  if (from == Offset{0} && !core->checkpoint.get()) from = replay_start(*this);
   std::optional<Pin> kept;
   if (options.pin)
     kept = Pin(std::make_unique<Pin::Impl>(core, std::max(from.value, core->marks.start.load())));
