@@ -31,10 +31,7 @@ def load_value(log: Log, name: str) -> bytes | None:
 
 async def sync_async(log: Log) -> None:
     """Like Log.sync, but other tasks run meanwhile, and concurrent calls share a sync."""
-    completions = _loop.completions()
-    with completions.expect() as wait:
-        lib.varve_completions_sync(completions.handle, wait.tag, log._log)
-        await wait.result()
+    await _loop.completions().sync(log._log)
 
 
 def restart_at(log: Log, offset: int) -> None:

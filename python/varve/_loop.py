@@ -94,6 +94,11 @@ class Completions:
                     raise
             await self._room_in_line(log, deadline.seconds_left())
 
+    async def sync(self, log: Handle) -> None:
+        with self.expect() as wait:
+            await self._submit(log, lambda: lib.varve_completions_sync(self.handle, wait.tag, log))
+            await wait.result()
+
     async def _room_in_line(self, log: Handle, seconds: float | None) -> None:
         """Only the first in line watches, or each freed segment would make all of them try."""
         import asyncio

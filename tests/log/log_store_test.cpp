@@ -43,6 +43,20 @@ TEST_CASE("sync_async: calls share a sync, and follow the queued appends", "[log
   CHECK(open_log(copy_after_power_loss(*disk, {.keep = 0})).end_offset() == Offset{3});
 }
 
+TEST_CASE("sync_async: calls that wait count towards the limit", "[log_store]") {
+  Options options = small_log();
+  options.async_bytes_max = 4096;
+  Log log = open_log(make_memory_storage(), options);
+  int accepted = 0;
+  int handled = 0;
+  const auto sync = [&] { return sync_async(log, [&](const Result<void>&) { ++handled; }); };
+  while (accepted < 4096 && sync()) ++accepted;
+  CHECK(fails_with(sync(), std::errc::resource_unavailable_try_again, {"async_bytes_max"}));
+  REQUIRE(log.tick());
+  CHECK((accepted > 1 && handled == accepted));
+  CHECK(sync());
+}
+
 TEST_CASE("sync_async: the handler runs once after a truncation, a failure or closing",
           "[log_store]") {
   const FaultyDisk disk = make_faulty_disk();

@@ -37,6 +37,12 @@ void CallbackAppends::add_submission(OffsetRange offsets, Requests& request) noe
   if (queue_.add_submission(offsets, request)) wake_task();
 }
 
+Result<void> CallbackAppends::add_sync(Offset end, Requests& request) {
+  VARVE_TRY_ASSIGN(const bool needs_run, queue_.add_sync(end, request));
+  if (needs_run) wake_task();
+  return {};
+}
+
 void CallbackAppends::write() noexcept {
   const auto alive = owner_.lock();
   queue_.write();
@@ -51,9 +57,7 @@ void CallbackAppends::write_request(Request& request, std::span<const Record> re
     return;
   }
   Result<OffsetRange> range = Error(no_memory);
-  AppendOptions options = request.options();
-  options.ack = Ack::os;  // the queue syncs once for the round
-  (void)guarded([&] { range = writer_.append(records, options); });
+  (void)guarded([&] { range = writer_.append(records, request.options()); });
   queue_.finish(request, std::move(range));
 }
 

@@ -22,7 +22,7 @@ class CallbackAppends {
 
   // The write path of the log.
   struct Writer {
-    // Appends to a log that is not replicated.
+    // Appends to a log that is not replicated, and leaves the sync to the queue.
     std::function<Result<OffsetRange>(std::span<const Record>, const AppendOptions&)> append;
     // Passes records to the replicator. If it succeeds, the handler is called exactly once.
     std::function<Result<void>(std::span<const Record>, const AppendOptions&, SubmitHandler)>
@@ -40,6 +40,9 @@ class CallbackAppends {
   // Queues a call of submit. The caller runs start_task() before it appends, because that may throw.
   void start_task();
   void add_submission(OffsetRange offsets, Requests& request) noexcept;
+
+  // Queues a call of sync_async, also after start_task(). See CompletionQueue::add_sync.
+  Result<void> add_sync(Offset end, Requests& request);
 
   // A call of submit on a replica. It bypasses the queue: the replicator's thread calls `done`.
   Result<void> submit_replicated(std::span<const FrameBody> frames, Offset expected_end,

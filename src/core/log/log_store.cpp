@@ -30,9 +30,7 @@ Result<void> sync_async(Log& log, SyncHandler done) {
   const std::lock_guard submitting(impl.control);
   VARVE_TRY(impl.appender->check_open());
   impl.callbacks->start_task();
-  const Offset end{impl.core->marks.end.load()};
-  impl.callbacks->add_submission({end, end}, request);
-  return {};
+  return impl.callbacks->add_sync({impl.core->marks.end.load()}, request);
 }
 
 Result<void> restart_at(Log& log, Offset offset) {

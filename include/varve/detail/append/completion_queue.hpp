@@ -72,7 +72,7 @@ class CompletionQueue {
 
     const std::lock_guard lock(mutex_);
     if (is_closed()) return Errc::closed;
-    if (bytes_ != 0 && bytes_ + one.bytes > core_.options.async_bytes_max) return full();
+    if (!has_room_for(one)) return full();
     one.first = records_.size();
     for (const Record& record : batch.records) records_.add(record);
     bytes_ += one.bytes;
@@ -87,6 +87,17 @@ class CompletionQueue {
   bool add_submission(OffsetRange offsets, Requests& request) noexcept {
     request.front().result = offsets;
     const std::lock_guard lock(mutex_);
+    return push(request);
+  }
+
+  // Like add(), for a request that only waits until the log is durable up to `end`.
+  Result<bool> add_sync(Offset end, Requests& request) {
+    Request& one = request.front();
+    one.bytes = sizeof(Request);
+    one.result = OffsetRange{end, end};
+    const std::lock_guard lock(mutex_);
+    if (!has_room_for(one)) return full();
+    bytes_ += one.bytes;
     return push(request);
   }
 
@@ -190,6 +201,10 @@ class CompletionQueue {
     return waiting_.size() == 1;
   }
 
+  bool has_room_for(const Request& one) const noexcept {
+    return bytes_ == 0 || bytes_ + one.bytes <= core_.options.async_bytes_max;
+  }
+
   bool has_new() const noexcept {
     const std::lock_guard lock(mutex_);
     return new_count_ != 0;
@@ -283,7 +298,7 @@ class CompletionQueue {
       const std::lock_guard lock(mutex_);
       while (!synced_.empty() && synced_.front().result) {
         bytes_ -= synced_.front().bytes;
-        if (!synced_.front().is_submission()) core_.room.set_queue_full(false);
+        if (synced_.front().bytes != 0) core_.room.set_queue_full(false);
         due_.splice(due_.end(), synced_, synced_.begin());
       }
     }
