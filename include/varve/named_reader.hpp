@@ -34,7 +34,9 @@ struct NamedReaderOptions {
   // Where a new name begins. nullopt: at the log's start. Ignored for an existing name.
   std::optional<Offset> start{};
 
-  Visible visible = Visible::committed;
+  // By default a job is not delivered while a power loss could still remove it without its producer
+  // knowing. A replicated log takes only this and Visible::committed, which are the same there.
+  Visible visible = Visible::acknowledged;
 
   // The position stops holding back deletion when for this long it was not opened or committed, and
   // its Reader has not waited. A Reader waits in wait() and watch(), and whenever a read finds no

@@ -251,8 +251,8 @@ struct Options {
   // larger value absorbs longer bursts of Ack::os appends that are faster than the disk.
   std::uint64_t backlog_bytes_max = 128u << 20;
 
-  // How many bytes the unfinished calls of Log::append_async may hold; one call always may. Beyond
-  // that, it fails with EAGAIN. A call counts for its records and about 250 bytes more.
+  // How many bytes the unfinished calls of Log::append_async and sync_async may hold; one call
+  // always may. Beyond that, they fail with EAGAIN. A call counts for its records and about 250 bytes more.
   std::uint64_t async_bytes_max = 16u << 20;
 
   // Stores each append in a frame of its own, so that Reader::at_batch_end and Reader::next_batch
@@ -350,6 +350,9 @@ enum class Visible : std::uint8_t {
   durable,    // the same up to durable_offset(): nothing that a loss of power could take back
   // Up to end_offset(): of a replicated log also what the replicas may yet decide against.
   appended,
+  // Like `committed`, but it stops before a record whose append still waits for its sync, or has
+  // failed in it. A record with Ack::os is visible at once, if no earlier one waits.
+  acknowledged,
 };
 
 struct ReadOptions {

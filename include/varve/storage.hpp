@@ -271,7 +271,8 @@ class StorageBackend {
   virtual void close_descriptors() noexcept {}
 
   // Returns whether any process holds the lock and has called StorageLock::mark_recovered; false if
-  // that is unknown. Readers then need no access to the log's journal. Must not take the lock.
+  // that is unknown. Readers then need no access to the log's journal, and leave syncs to the
+  // writer. Must not take the lock.
   virtual bool has_running_writer() const { return false; }
 
   // Takes the lock of the reader `name`, which is any text and not a file, or returns Errc::locked.

@@ -182,7 +182,8 @@ class Log:
         open reader of any process has the name. With ack="os", commits take no sync, and survive
         only a crash of the process.
         """
-        handle, flags = Handle(lib.varve_reader_close), _native.READ_DURABLE if durable else 0
+        handle = Handle(lib.varve_reader_close)
+        flags = _native.READ_DURABLE if durable else _native.READ_ACKNOWLEDGED  # for its waits
         lib.varve_log_open_reader(
             self._log, *_arguments.named_reader(name, start, durable, expire_after_ms, ack),
             handle.pointer)

@@ -7,7 +7,6 @@
 
 #include "c/convert.hpp"
 #include "c/status.hpp"
-#include "varve/detail/base/try.hpp"
 #include "varve/log.hpp"
 
 struct varve_watch {  // NOLINT(readability-identifier-naming): c.h names it
@@ -22,10 +21,9 @@ inline Result<Reader> open_named(Log& log, const char* name, uint64_t start, uin
   if ((flags & ~commit_os) > VARVE_READ_DURABLE)
     return Error(Errc::invalid_argument,
                  "flags may have only VARVE_READ_DURABLE and VARVE_COMMIT_OS");
-  VARVE_TRY_ASSIGN(const Visible visible, visible_of(flags & ~commit_os));
-  NamedReaderOptions options{.visible = visible,
-                             .expire_after = expiry_of(expire_after_ms),
+  NamedReaderOptions options{.expire_after = expiry_of(expire_after_ms),
                              .ack = (flags & commit_os) != 0 ? Ack::os : Ack::disk};
+  if ((flags & VARVE_READ_DURABLE) != 0) options.visible = Visible::durable;
   if (start != VARVE_FROM_START) options.start = Offset{start};
   return log.open_reader(name, options);
 }

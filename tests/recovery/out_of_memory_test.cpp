@@ -505,6 +505,25 @@ TEST_CASE("out of memory: a subscription goes on once there is some again",
   }
 }
 
+TEST_CASE("out of memory: an append that misses its sync stalls no named reader",
+          "[recovery][out_of_memory]") {
+  for (std::uint64_t after = 0;; ++after) {
+    CAPTURE(after);
+    Log log = open_log(make_memory_storage());
+    REQUIRE(append_text(log, "first", {}));
+    Reader worker = log.open_reader("worker").value();
+    Shortage shortage(after, 1);
+    (void)detail::guarded([&] { (void)append_text(log, "second", {}); });
+    const bool struck = shortage.struck();
+    shortage.end();
+    if (!struck) break;
+    (void)log.tick();
+    while (worker.advance()) {
+    }
+    CHECK(worker.next_offset() == log.end_offset());
+  }
+}
+
 TEST_CASE("out of memory: a handler that threw is not called again", "[recovery][out_of_memory]") {
   Log log = open_log(make_memory_storage());
   REQUIRE(append_text(log, "x"));

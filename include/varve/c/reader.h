@@ -15,9 +15,12 @@ extern "C" {
 /* A cursor over a log, for one thread at a time. It may outlive its log. */
 typedef struct varve_reader varve_reader;
 
-enum { VARVE_READ_DURABLE = 1 }; /* Return only records that survive power loss. */
+enum {
+  VARVE_READ_DURABLE = 1,     /* Return only records that survive power loss. */
+  VARVE_READ_ACKNOWLEDGED = 4 /* Stop before a record whose append still waits for its sync. */
+};
 
-/* Opens a reader at the offset `from`. `flags` is 0 or VARVE_READ_DURABLE. The first read reports an
+/* Opens a reader at the offset `from`. `flags` is 0 or one of these. The first read reports an
  * offset that is out of range. Sets *reader, to NULL on an error. */
 int varve_reader_open(const varve_log* log, uint64_t from, uint32_t flags, varve_reader** reader);
 
@@ -58,7 +61,8 @@ enum { VARVE_COMMIT_OS = 256 };
 /* Opens a reader whose position the log stores. An existing name resumes at its last commit. A new
  * one is stored at once, at the offset `start` or at VARVE_FROM_START. `name` and `expire_after_ms`
  * are as for varve_pin_set, but a position does not expire while its reader waits for records.
- * `flags` may have VARVE_READ_DURABLE and VARVE_COMMIT_OS. Sets *reader, to NULL on an error.
+ * It reads as with VARVE_READ_ACKNOWLEDGED. `flags` may have VARVE_READ_DURABLE and VARVE_COMMIT_OS.
+ * Sets *reader, to NULL on an error.
  *
  * A position holds back retention and the setting delete_consumed. A read-only log needs write access
  * to the directory, and a writer with that setting or with reader_pins.

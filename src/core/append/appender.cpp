@@ -69,12 +69,15 @@ inline bool Appender::joins(std::uint64_t bytes, std::uint64_t count) const noex
   return true;
 }
 
-Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOptions& options) {
+Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOptions& options,
+                                     bool held) {
   const Ack ack = options.ack.value_or(Ack::disk);
+  held = held || ack != Ack::os;
   const Compression* const how = encoder_.compression_of(options);
   if (how != nullptr || encoder_.encrypts() ||
       batch.bytes >= written_bytes_min_.load(std::memory_order_relaxed)) [[unlikely]] {
-    VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, options));
+    VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range,
+                     append_packed(batch, how, options, held));
     if (range) return *range;
   }
   const auto [records, sizes, bytes] = batch;
@@ -99,6 +102,10 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     }
 
     range = {{active_->next_offset()}, {active_->next_offset() + records.size()}};
+    if (held) {
+      flusher_.files().hold(range);
+      active_->mark_held(flusher_.files().held_mark());
+    }
     const bool full = active_->append(records, sizes, bytes, timestamp_ms_);
     if (full || core_->options.keep_batch_ends) seal_and_open_frame();
     VARVE_TRY(check_stored());
@@ -129,7 +136,8 @@ Result<void> Appender::wait_disk(std::uint64_t end, std::chrono::steady_clock::t
 // meanwhile; nothing was appended, and they belong in the open frame.
 Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& batch,
                                                            const Compression* how,
-                                                           const AppendOptions& options) {
+                                                           const AppendOptions& options,
+                                                           bool held) {
   const Ack ack = options.ack.value_or(Ack::disk);
   if (how != nullptr) {
     VARVE_TRY(encoder_.check_compression(*how));
@@ -151,7 +159,7 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
                    encoder_.encode_frame(*packer, batch, how, base_time_ms, timestamp_ms));
   if (!body) return std::optional<OffsetRange>();
   VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range,
-                   append_frame(*body, batch, base_time_ms, options));
+                   append_frame(*body, batch, base_time_ms, options, held));
   if (!range) return range;
   core_->marks.appended.notify_all();
   if (ack != Ack::os) VARVE_TRY(wait_disk(range->end.value, called));
@@ -161,7 +169,7 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
 Result<std::optional<OffsetRange>> Appender::append_frame(const FrameBody& body,
                                                           const MeasuredBatch& batch,
                                                           std::int64_t base_time_ms,
-                                                          const AppendOptions& options) {
+                                                          const AppendOptions& options, bool held) {
   const std::lock_guard lock(mutex_);
   VARVE_TRY(check_open());
   VARVE_TRY(admit(options, batch.records));
@@ -170,11 +178,11 @@ Result<std::optional<OffsetRange>> Appender::append_frame(const FrameBody& body,
   if (body.is_plain() && now_ms_ != base_time_ms) return std::optional<OffsetRange>();
   tick_clock(options.ack.value_or(Ack::disk));
   if (body.is_plain()) now_ms_ = base_time_ms;
-  VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, batch.bytes));
+  VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, batch.bytes, held));
   return std::optional<OffsetRange>(range);
 }
 
-Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end) {
+Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end, bool held) {
   Result<void> appended;
   {
     const std::lock_guard lock(mutex_);
@@ -188,7 +196,7 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
     VARVE_TRY(admit({}));
     tick_clock(Ack::disk);
     for (; !frames.empty(); frames = frames.subspan(1)) {
-      const auto placed = place_frame(frames.front(), frames.front().size());
+      const auto placed = place_frame(frames.front(), frames.front().size(), held);
       if (!placed) {
         appended = placed.error();
         break;
@@ -201,7 +209,8 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
 }
 
 // Stores a body as a sealed frame at the end. The caller holds mutex_.
-Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes) {
+Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes,
+                                          bool held) {
   VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(body.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
@@ -209,6 +218,8 @@ Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t c
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + body.records}};
   auto added = active_->append_frame(frame, body.bytes, body.check, body.records, body.newest_ms,
                                      sync_lag(), body.head, path);
+  // Other processes take a sealed frame for acknowledged only by the mark of a later open one.
+  if (added && held) flusher_.files().hold(range);
   open_frame();
   if (!added) {
     if (!is_transient(added.error())) core_->fail(added.error());
@@ -300,7 +311,8 @@ void Appender::seal_and_open_frame() noexcept {
 }
 
 FrameFields Appender::fields() const noexcept {
-  return {active_->next_offset(), active_->next_sequence(), now_ms_, epoch().value, 0};
+  return {active_->next_offset(),      active_->next_sequence(), now_ms_, epoch().value, 0,
+          flusher_.files().held_mark()};
 }
 
 std::uint64_t Appender::end_position() const noexcept {

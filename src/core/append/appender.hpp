@@ -61,8 +61,10 @@ class Appender final : FlushSource {
   Appender& operator=(const Appender&) = delete;
   ~Appender() { versions_.on_no_space(nullptr); }
 
-  // Not for a replicated log: see append_entries().
-  Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options);
+  // Not for a replicated log: see append_entries(). `held`: although the call has Ack::os, its caller
+  // waits for a sync before it acknowledges the records. See FileFlusher::hold.
+  Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options,
+                             bool held = false);
 
   // The common case of append() with Ack::os and default compression, without its layers: the
   // record joins the open frame. Returns false, with nothing appended, if it takes more than that.
@@ -70,7 +72,7 @@ class Appender final : FlushSource {
 
   // Appends each body as a frame if the log ends at `end`; EAGAIN otherwise. Advances `frames` and
   // `end` past those that were appended, also when it fails. Does not flush.
-  Result<void> append_at(std::span<const FrameBody>& frames, Offset& end);
+  Result<void> append_at(std::span<const FrameBody>& frames, Offset& end, bool held);
 
   // Errc::failed or Errc::closed if the log accepts no more appends.
   Result<void> check_open() const;
@@ -136,7 +138,7 @@ class Appender final : FlushSource {
   // Gets the disk space that an append of that size needs, but appends nothing.
   Result<void> reserve_append(std::uint64_t bytes);
 
-  void wake_maintenance();
+  void wake_maintenance() override;
   FileWatch& file_watch() noexcept { return files_; }
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
@@ -148,7 +150,7 @@ class Appender final : FlushSource {
   void expire_old_bytes(Deadline& next);
   Result<void> erase_old_bytes();  // of the active segment, now
 
-  bool wants_sync() const;  // SyncPolicy::every_bytes is reached
+  bool wants_sync() const;  // SyncPolicy::every_bytes is reached, or a sync is owed
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
   Filling filling() const;
@@ -170,13 +172,13 @@ class Appender final : FlushSource {
 
   Result<std::optional<OffsetRange>> append_packed(const MeasuredBatch& batch,
                                                    const Compression* how,
-                                                   const AppendOptions& options);
+                                                   const AppendOptions& options, bool held);
   Result<void> append_entry(const ReplicaEntry& entry);
   Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, const MeasuredBatch& batch,
                                                   std::int64_t base_time_ms,
-                                                  const AppendOptions& options);
+                                                  const AppendOptions& options, bool held);
   Result<void> admit(const AppendOptions& options, std::span<const Record> records = {}) const;
-  Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
+  Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes, bool held);
   bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
   Result<void> check_stored();
   Result<void> check_files();

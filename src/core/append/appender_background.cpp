@@ -70,7 +70,7 @@ void Appender::wake_maintenance() {
 bool Appender::wants_sync() const {
   const std::uint64_t every = core_->options.sync.every_bytes;
   const std::lock_guard lock(mutex_);
-  return every != 0 && unsynced_bytes() >= every;
+  return (every != 0 && unsynced_bytes() >= every) || flusher_.files().owes_sync();
 }
 
 std::uint64_t Appender::unsynced_bytes() const noexcept {

@@ -72,20 +72,20 @@ class RoomPauses {
 }  // namespace
 
 Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
-                                          const AppendOptions& options) {
+                                          const AppendOptions& options, bool held) {
   return encoder->with_measured(
       records, core->policies.compacts(), [&](const MeasuredBatch& batch) {
-        return replica ? replicate(batch, options) : appender->append(batch, options);
+        return replica ? replicate(batch, options) : appender->append(batch, options, held);
       });
 }
 
-Result<OffsetRange> Log::Impl::append(std::span<const Record> records,
-                                      const AppendOptions& options) {
+Result<OffsetRange> Log::Impl::append(std::span<const Record> records, const AppendOptions& options,
+                                      bool held) {
   if (!appender || !here()) [[unlikely]]
     return check_writable().error();
-  auto range = try_append(records, options);
+  auto range = try_append(records, options, held);
   if (!range) [[unlikely]]
-    range = settle_failed(std::move(range), records, options);
+    range = settle_failed(std::move(range), records, options, held);
   help_record();
   return range;
 }
@@ -191,10 +191,10 @@ Result<void> Log::Impl::await_room_to_queue(std::span<const Record> records,
 // also be the replicator's.
 Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              std::span<const Record> records,
-                                             const AppendOptions& options) {
+                                             const AppendOptions& options, bool held) {
   const Deadline deadline = deadline_after(options.room_timeout);
   RoomPauses pauses(core->room, deadline);
-  for (bool made_room = false; !failed; failed = try_append(records, options)) {
+  for (bool made_room = false; !failed; failed = try_append(records, options, held)) {
     if (failed.error() == Errc::full && !replica) {
       const auto room = await_room(records, deadline);
       if (room) continue;

@@ -83,9 +83,14 @@ Result<void> Log::Impl::submit(std::span<const FrameBody> frames, Offset expecte
   VARVE_TRY(check_open());
   if (!request.empty()) callbacks->start_task();
   OffsetRange offsets{expected_end, expected_end};
-  auto appended = appender->append_at(frames, offsets.end);
-  if (!appended && appended.error() == Errc::no_space && maintenance->make_room())
-    appended = appender->append_at(frames, offsets.end);
+  // Also after an exception, the batches that were appended must get their sync.
+  Result<void> appended = Error(std::make_error_code(std::errc::not_enough_memory));
+  (void)guarded([&] {
+    auto first = appender->append_at(frames, offsets.end, ack != Ack::os);
+    const bool retries = !first && first.error() == Errc::no_space && maintenance->make_room();
+    appended =
+        retries ? appender->append_at(frames, offsets.end, ack != Ack::os) : std::move(first);
+  });
   if (request.empty() || offsets.empty()) return appended;
   // The batches before a failed one are synced too, but the handler is not called.
   if (appended) request.front().done.swap(done);

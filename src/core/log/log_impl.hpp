@@ -195,15 +195,18 @@ struct Log::Impl {
     return answer;
   }
 
-  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
-  Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options);
+  // See Appender::append for `held`.
+  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options,
+                             bool held = false);
+  Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options,
+                                 bool held);
   Result<OffsetRange> replicate(const detail::MeasuredBatch& batch, const AppendOptions& options);
   Result<void> propose(std::span<const Record> records, const AppendOptions& options,
                        SubmitHandler done);
   Result<ReplicaEntry> encode_entry(detail::BatchPacker& packer, const detail::MeasuredBatch& batch,
                                     const AppendOptions& options);
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
-                                    const AppendOptions& options);
+                                    const AppendOptions& options, bool held = false);
 
   // Applies retention until the limit admits the records. Returns Errc::full at the deadline.
   Result<void> await_room(std::span<const Record> records, const detail::Deadline& deadline) const;

@@ -314,8 +314,9 @@ Result<void> Log::Impl::start_background() {
 
 void Log::Impl::open_callbacks() {
   CallbackAppends::Writer writer;
-  writer.append = [this](std::span<const Record> records, const AppendOptions& options) {
-    return append(records, options);
+  writer.append = [this](std::span<const Record> records, AppendOptions options) {
+    const bool held = std::exchange(options.ack, Ack::os) != Ack::os;
+    return append(records, options, held);
   };
   writer.propose = [this](std::span<const Record> records, const AppendOptions& options,
                           SubmitHandler done) {

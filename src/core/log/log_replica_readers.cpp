@@ -111,7 +111,7 @@ Result<void> Log::Impl::start_replica_positions() {
 Result<detail::OpenedPosition> Log::Impl::open_replica_position(std::string_view name,
                                                                 const NamedReaderOptions& options) {
   if (!replica) return positions_need_replicator();
-  if (options.visible != Visible::committed)
+  if (options.visible != Visible::acknowledged && options.visible != Visible::committed)
     return Error(Errc::invalid_argument,
                  "a named reader of a replicated log sees only committed records; leave "
                  "NamedReaderOptions::visible unset");

@@ -25,6 +25,16 @@ Error log_replaced() {
           "the log was replaced or its active segment was deleted while it was being read; open "
           "the log again"};
 }
+
+// The base offset of the sealed frame at `position`.
+Result<std::uint64_t> offset_at(ByteSource& source, const SegmentFile& file,
+                                const SegmentMeta& meta, Position position) {
+  if (position.value <= segment_header_bytes) return meta.base_offset;
+  VARVE_TRY_ASSIGN(const Frame frame,
+                   FrameReader(source, file.header.salt).read_unverified(position));
+  if (!frame.header_valid) return Errc::corrupt;
+  return frame.header.base_offset;
+}
 }  // namespace
 
 Epoch Follower::epoch() const {
@@ -61,7 +71,8 @@ Result<void> Follower::adopt(Recovered recovered) {
       std::max(manifest.epoch(), recovered.active ? recovered.active->scan.epoch : 0);
   cutting_ = manifest.truncating;
   end_ = recovered.end;
-  durable_position_ = std::max(durable_position_, end_.next_position);
+  durable_position_ = recovered.durable_position;
+  found_position_ = synced_end_ = 0;
   std::unordered_set<std::uint64_t> kept;
   for (const SegmentMeta& meta : manifest.segments) {
     kept.insert(meta.id);
@@ -73,16 +84,15 @@ Result<void> Follower::adopt(Recovered recovered) {
   }
   core_.replicated = manifest.replicated;
   core_.cleaned.store(manifest.cleaned_offset, std::memory_order_relaxed);
-  if (recovered.active) {
-    durable_position_ = recovered.active->meta.base_position;
-    follow(*std::move(recovered.active), *list);
-  }
+  if (recovered.active) follow(*std::move(recovered.active), *list);
   // Another writer's recovery may have taken back what was never durable, but only replicas take
   // back what was. What is found now is an estimate, but for what was truncated: that was durable.
   std::uint64_t known = core_.replicated ? 0 : core_.marks.durable.load();
   if (bounds.truncation) known = std::min(known, bounds.truncation->end);
   bounds.durable = std::min(std::max({known, manifest.start_offset, recovered.durable_offset}),
                             end_.next_offset);
+  const std::uint64_t kept_end = bounds.truncation ? bounds.truncation->end : end_.next_offset;
+  core_.marks.held.store(std::min(core_.marks.held.load(), kept_end));
   core_.current.publish(nullptr, std::move(next), bounds);
   epoch_ = epoch;
   // Files that are gone take room for as long as they are open.
@@ -101,7 +111,6 @@ std::optional<Truncations::Range> Follower::find_truncation(const Manifest& mani
   const auto begun = std::find_if(manifest.epochs.begin(), manifest.epochs.end(),
                                   [&](const EpochStart& one) { return one.epoch > epoch_; });
   if (manifest.replicated || begun == manifest.epochs.end()) return {};
-  durable_position_ = 0;
   const std::uint64_t end = core_.marks.end.load();
   if (begun->offset >= end) return {};
   core_.truncations.reserve();
@@ -120,7 +129,8 @@ void Follower::follow(TailSegment segment, SegmentList& list) {
   // All memory first, so that it goes on there or stays where it was.
   std::string name = segment.file->name;
   list.active = new_shared<ActiveView>(
-      ActiveView{Segment::growing(segment.file, Index(segment.index), segment.meta.base_offset)});
+      ActiveView{Segment::growing(segment.file, Index(segment.index), segment.meta.base_offset),
+                 nullptr, segment.meta.base_sequence});
   file_ = std::move(segment.file);
   meta_ = segment.meta;
   index_ = segment.index;
@@ -158,6 +168,23 @@ Result<void> Follower::refresh_end() {
   }
   VARVE_TRY(catch_up());
   if (journal_damage_) return journal_refusal(*journal_damage_);
+  return {};
+}
+
+// A replica's records wait for its peers, whatever is synced here.
+Result<void> Follower::sync_if_abandoned() {
+  const std::lock_guard lock(mutex_);
+  const std::uint64_t end = end_.next_offset;
+  if (core_.replicated || core_.closed.load() || replaced_ || end == synced_end_ ||
+      core_.storage->has_running_writer())
+    return {};
+  VARVE_TRY_ASSIGN(const auto durable, sync_tail(*core_.storage, core_.options, generation_));
+  if (!durable) {
+    reloaded_ = {};
+    return catch_up();
+  }
+  synced_end_ = end;
+  raise_durable(std::min(*durable, end));
   return {};
 }
 
@@ -234,6 +261,12 @@ void Follower::pause(std::uint64_t end, std::chrono::microseconds longest) {
 
 Result<void> Follower::catch_up() {
   if (core_.closed.load()) return {};
+  auto taken = take_in();
+  find_durable_offset();
+  return taken;
+}
+
+Result<void> Follower::take_in() {
   if (replaced_) return log_replaced();
   VARVE_TRY(read_watermark());
   // If that fails, walking says why.
@@ -282,8 +315,7 @@ Result<void> Follower::walk() {
     if (frame.state == FrameState::open) {
       end_.next_offset = frame.header.base_offset + frame.count;
       growing_.emplace(frame);
-      durability_ = frame.header.body_check;
-      note_durable(durable_proof_of_open(durability_, file_->header.salt, frame.position));
+      note_open_frame(frame.header.body_check, frame.header.sync_lag);
       break;
     }
     if (frame.state != FrameState::sealed) break;
@@ -322,10 +354,10 @@ Result<void> Follower::map_again() {
 Result<bool> Follower::grow() {
   VARVE_TRY_ASSIGN(const auto growth, growing_->grow(*source_));
   if (!growth) return false;
-  if (growth->count == 0 && growth->durability == durability_) return true;
+  if (growth->count == 0 && growth->durability == durability_ && growth->held_mark == held_mark_)
+    return true;
   end_.next_offset += growth->count;
-  durability_ = growth->durability;
-  note_durable(durable_proof_of_open(durability_, file_->header.salt, walk_->state().position));
+  note_open_frame(growth->durability, growth->held_mark);
   publish_marks();
   return true;
 }
@@ -337,23 +369,57 @@ void Follower::note_durable(std::optional<std::int64_t> proof) noexcept {
       durable_position_, static_cast<std::uint64_t>(std::max<std::int64_t>(base + *proof, 0)));
 }
 
+// Both were read after the records below end_. While the frame is being sealed they mean nothing.
+void Follower::note_open_frame(std::uint64_t durability, std::uint32_t held_mark) noexcept {
+  durability_ = durability;
+  held_mark_ = held_mark;
+  const Position frame = walk_->state().position;
+  if (durability != durability_word(low32(durability), file_->header.salt, frame)) return;
+  note_durable(durable_proof(low32(durability), frame));
+  const std::uint64_t held = end_.next_offset - held_count(held_mark, end_.next_offset);
+  if (held > core_.marks.held.load(std::memory_order_relaxed))
+    core_.marks.held.store(held, std::memory_order_release);
+}
+
 void Follower::publish_marks() noexcept {
-  Watermarks& marks = core_.marks;
   // The end first: what is durable is never beyond it.
-  if (end_.next_offset > marks.end.load(std::memory_order_relaxed))
-    marks.end.store(end_.next_offset, std::memory_order_release);
-  if (walk_) {
-    const std::uint64_t position = meta_.base_position + walk_->state().position.value;
-    std::uint64_t durable = walk_->state().next_offset;  // of the frame at the walk's position
-    if (durable_position_ < position) {
-      const auto entry = durable_position_ > meta_.base_position
-                             ? index_->find(Position{durable_position_ - meta_.base_position})
-                             : std::nullopt;
-      durable = entry ? entry->offset : 0;
-    }
-    if (durable > marks.durable.load(std::memory_order_relaxed))
-      marks.durable.store(durable, std::memory_order_release);
+  if (end_.next_offset > core_.marks.end.load(std::memory_order_relaxed))
+    core_.marks.end.store(end_.next_offset, std::memory_order_release);
+  if (walk_ && durable_position_ >= meta_.base_position + walk_->state().position.value)
+    raise_durable(walk_->state().next_offset);
+}
+
+void Follower::raise_durable(std::uint64_t offset) noexcept {
+  if (offset > core_.marks.durable.load(std::memory_order_relaxed))
+    core_.marks.durable.store(offset, std::memory_order_release);
+}
+
+// A sync ends between two frames. If the walk has passed that place, the frame there has the offset.
+// If it cannot be read now, the durable offset stays lower until the next call.
+void Follower::find_durable_offset() {
+  if (!walk_ || durable_position_ == found_position_ ||
+      durable_position_ >= meta_.base_position + walk_->state().position.value)
+    return;
+  const auto offset =
+      durable_position_ < meta_.base_position
+          ? offset_in_rolled(durable_position_)
+          : offset_at(*source_, *file_, meta_, {durable_position_ - meta_.base_position});
+  if (!offset) return;
+  found_position_ = durable_position_;
+  raise_durable(std::min(*offset, core_.marks.end.load(std::memory_order_relaxed)));
+}
+
+Result<std::uint64_t> Follower::offset_in_rolled(std::uint64_t position) const {
+  const auto list = core_.current.list();
+  const std::uint64_t known = core_.marks.durable.load(std::memory_order_relaxed);
+  for (std::size_t i = list->sealed.size(); i-- > 0 && list->sealed[i].end_offset > known;) {
+    const SegmentMeta meta = list->sealed[i];
+    if (meta.base_position > position) continue;
+    VARVE_TRY_ASSIGN(const auto file, map_listed(*core_.storage, meta, core_.log));
+    MappedSource source = file->source({meta.end_position});
+    return offset_at(source, *file, meta, {position - meta.base_position});
   }
+  return known;
 }
 
 // Whether a segment's first frame, if it is there yet, says that it comes after what was read so

@@ -22,7 +22,9 @@ class Follower final : public Refresher {
  public:
   // `core` outlives the follower, which it owns.
   explicit Follower(LogCore& core, const ReplayedView& view = {})
-      : core_(core), lease_(view.lease), journal_damage_(view.damage) {}
+      : core_(core), lease_(view.lease), journal_damage_(view.damage) {
+    core_.marks.held.store(0);  // until an open frame says more
+  }
 
   // Takes over what opening found: the list of segments, and where to go on. On an error nothing is
   // taken over.
@@ -32,6 +34,7 @@ class Follower final : public Refresher {
   Result<void> refresh() override;
   Result<void> refresh_structure() override;
   Result<void> refresh_end() override;
+  Result<void> sync_if_abandoned() override;
   void pause(std::uint64_t end, std::chrono::microseconds longest) override;
 
   // Closes the segments that the writer has removed since, but for those that somebody reads, even
@@ -47,6 +50,7 @@ class Follower final : public Refresher {
   void follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list);
   std::optional<Truncations::Range> find_truncation(const Manifest& manifest);
   Result<void> catch_up();
+  Result<void> take_in();
   Result<void> walk();
   Result<bool> grow();
   Result<void> map_again();
@@ -55,6 +59,10 @@ class Follower final : public Refresher {
   Result<bool> reload();
   bool was_replaced(const Manifest& manifest, bool file_gone) const;
   void note_durable(std::optional<std::int64_t> proof) noexcept;
+  void note_open_frame(std::uint64_t durability, std::uint32_t held_mark) noexcept;
+  void raise_durable(std::uint64_t offset) noexcept;
+  void find_durable_offset();
+  Result<std::uint64_t> offset_in_rolled(std::uint64_t position) const;
   Result<void> read_watermark();
   void publish_marks() noexcept;
 
@@ -68,6 +76,8 @@ class Follower final : public Refresher {
   std::uint32_t epoch_ = 0;
   LogEnd end_{};
   std::uint64_t durable_position_ = 0;
+  std::uint64_t found_position_ = 0;  // the last of those whose offset was found
+  std::uint64_t synced_end_ = 0;      // end_ at the last sync_if_abandoned()
 
   std::unique_ptr<StorageFile> replica_{};  // of a replicated log: what says up to where to read
   std::uint64_t cuts_ = 0;                  // what it said when the structure was read last
@@ -80,6 +90,7 @@ class Follower final : public Refresher {
   std::optional<SegmentWalk> walk_{};
   std::optional<GrowingFrame> growing_{};  // at the walk's position
   std::uint64_t durability_ = 0;           // the last word of it
+  std::uint32_t held_mark_ = no_held_mark;
   std::chrono::steady_clock::time_point reloaded_{};
 };
 

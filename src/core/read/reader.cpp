@@ -96,7 +96,8 @@ Error Reader::Impl::error_at_end(const Error& error) {
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
   Result<void> refreshed;
-  if (core_->refresher) refreshed = core_->refresher->refresh_end();
+  if (core_->refresher)
+    refreshed = refresh_for(*core_, next(), [&] { return core_->visible_end(options_.visible); });
   const std::uint64_t committed = core_->marks.committed.load(std::memory_order_acquire);
   // The list after the mark: it then holds the segment of every offset below the mark.
   const std::uint64_t end = core_->visible_end(options_.visible);

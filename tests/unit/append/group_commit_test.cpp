@@ -56,7 +56,7 @@ TEST_CASE("group commit: waiters share the running flush, or the next one", "[ap
   bench.commit.cover(10);
   bench.core.marks.end = 20;
   for (const std::uint64_t end : {5u, 10u, 11u, 15u, 20u}) bench.start_waiter(end);
-  CHECK(bench.commit.covered_waiters() == 2);
+  CHECK(bench.core.marks.covered[1].waiters() == 2);  // the turn of the first flush
   CHECK_FALSE(bench.wait(20, std::chrono::steady_clock::now()).value());
   CHECK(bench.flushes == 0);
   bench.core.marks.durable = 10;

@@ -38,6 +38,8 @@ class FlushSource {
   virtual void notice_flush(std::uint64_t position) noexcept = 0;
   // The segment after that many rolled ones, as it was begun. Takes the mutex itself.
   virtual SegmentMeta unrecorded_after(std::size_t rolled) const = 0;
+  // Takes the mutex itself.
+  virtual void wake_maintenance() = 0;
 
  protected:
   ~FlushSource() = default;
@@ -72,6 +74,15 @@ class FileFlusher {
   // Whether all that is not durable lies in the active segment, and that has been synced once.
   bool is_settled() const noexcept { return settled_.load(); }
 
+  // Has maintenance sync the records below `end`, because the thread that was to do so cannot.
+  void owe_sync(std::uint64_t end) noexcept {
+    {
+      const std::lock_guard lock(mutex_);
+      owed_end_ = std::max(owed_end_, end);
+    }
+    (void)guarded([&] { source_.wake_maintenance(); });
+  }
+
   // For the leader, without the mutex. Returns nullopt if there was nothing to do.
   Result<std::optional<Synced>> flush(Reach reach) {
     Unsynced taken;
@@ -99,24 +110,43 @@ class FileFlusher {
   // How far the files themselves are synced. A journal may hold more.
   std::uint64_t synced_position() const noexcept { return synced_position_; }
 
+  bool owes_sync() const noexcept { return core_.marks.durable.load() < owed_end_; }
+
   // How far before a frame at that position the durable end is.
   std::uint32_t lag_to(std::uint64_t position) const noexcept {
-    const std::uint64_t lag = (position - durable_position()) / sync_lag_unit;
-    return lag < sync_lag_unknown ? static_cast<std::uint32_t>(lag) : sync_lag_unknown;
+    return lag_between(durable_position(), position);
+  }
+
+  // Hides the records of an append from Visible::acknowledged until they are synced. Call it before
+  // they are shown. The caller or a queue must then wait for that sync.
+  void hold(const OffsetRange& range) noexcept {
+    held_end_ = range.end.value;
+    if (core_.marks.held.load(std::memory_order_relaxed) == Watermarks::nothing_held)
+      core_.marks.held.store(range.begin.value, std::memory_order_release);
+  }
+
+  // The same for other processes, in the open frame.
+  std::uint32_t held_mark() const noexcept {
+    const std::uint64_t held = core_.marks.held.load(std::memory_order_relaxed);
+    return held == Watermarks::nothing_held ? no_held_mark : held_mark_of(held);
   }
 
   // Publishes that all before `end` is durable. The caller wakes the waiters.
+  //
+  // The open frame gets it first, so that every process sees what was acknowledged. Recovery uses
+  // that proof to tell a torn tail from lost data, but does not depend on it, so it is not synced.
   void advance(const LogPoint& end) noexcept {
-    if (end.offset > core_.marks.durable.load(std::memory_order_relaxed))
-      core_.marks.durable.store(end.offset, std::memory_order_release);
-    if (end.position > durable_position()) durable_position_ = end.position;
-  }
-
-  // Stores the durable end in the open frame, so that recovery can tell a torn tail from lost data.
-  // No acknowledgement depends on it, so it is not synced.
-  void prove_durable() noexcept {
-    if (SegmentWriter* const active = source_.written_segment())
-      active->certify(lag_to(active->base_position() + active->position().value));
+    Watermarks& marks = core_.marks;
+    const std::uint64_t position = std::max(end.position, durable_position());
+    const std::uint64_t held = std::max(marks.held.load(std::memory_order_relaxed), end.offset);
+    marks.held.store(held < held_end_ ? held : Watermarks::nothing_held, std::memory_order_release);
+    if (SegmentWriter* const active = source_.written_segment()) {
+      active->certify(lag_between(position, active->base_position() + active->position().value));
+      active->mark_held(held_mark());
+    }
+    if (end.offset > marks.durable.load(std::memory_order_relaxed))
+      marks.durable.store(end.offset, std::memory_order_release);
+    durable_position_ = position;
   }
 
   // Keeps the journal away from the log's end until the next flush.
@@ -149,7 +179,6 @@ class FileFlusher {
     names_unsynced_ = false;
     synced_position_ = end.position;
     advance(end);
-    prove_durable();
     return {};
   }
 
@@ -158,6 +187,7 @@ class FileFlusher {
     unsynced_.clear();
     names_unsynced_ = list_active_ = false;
     durable_position_ = synced_position_ = end.position;
+    held_end_ = owed_end_ = 0;
     commit_.cover(end.offset);
     core_.marks.durable.store(end.offset, std::memory_order_release);
   }
@@ -173,6 +203,11 @@ class FileFlusher {
     Position active_begin{};  // the range of the active segment, which is the last file
     Position active_end{};
   };
+
+  static std::uint32_t lag_between(std::uint64_t durable, std::uint64_t position) noexcept {
+    const std::uint64_t lag = (position - durable) / sync_lag_unit;
+    return lag < sync_lag_unknown ? static_cast<std::uint32_t>(lag) : sync_lag_unknown;
+  }
 
   // Seals what there is to flush and takes it. Returns false if there is nothing.
   Result<bool> take_unsynced(Reach reach, Unsynced& taken) {
@@ -253,6 +288,8 @@ class FileFlusher {
   std::atomic<std::uint64_t> durable_position_;
   std::atomic<bool> settled_{false};
   std::uint64_t synced_position_;
+  std::uint64_t held_end_ = 0;  // of the last append that waits for a sync
+  std::uint64_t owed_end_ = 0;
   Files unsynced_;  // rolled since the last flush
   bool names_unsynced_ = false;
   bool list_active_ = false;  // the manifest does not list the active segment yet

@@ -106,11 +106,6 @@ class GroupCommit {
   void begin_full_flush() noexcept { gathering_.begin(); }
   void end_full_flush(std::chrono::nanoseconds took) noexcept { gathering_.end(took); }
 
-  // How many threads are asleep until this flush ends.
-  std::uint32_t covered_waiters() const noexcept {
-    return core_.marks.covered[coverage_.load().turn()].waiters();
-  }
-
  private:
   // Whether a thread leads or is about to, and so will wake the sleepers.
   bool has_leader() const noexcept { return flushing_.load() || claims_.load() != 0; }
@@ -138,6 +133,7 @@ class GroupCommit {
     marks.covered[coverage.next_turn()].notify_one();
     marks.covered[coverage.turn()].notify_all();
     marks.synced.notify_all();
+    marks.appended.notify_all();
   }
 
   LogCore& core_;

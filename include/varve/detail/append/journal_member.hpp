@@ -147,10 +147,10 @@ class JournalMember final : SharedFlush::Member {
       core_.counters.sync_time.add(took);
       untold_ns_ = took.count();
       files_.advance(collected_);
-      files_.prove_durable();
     }
     for (EventCount& turn : core_.marks.covered) turn.notify_all();
     core_.marks.synced.notify_all();
+    core_.marks.appended.notify_all();
   }
 
   std::uint64_t write_back() override {
@@ -167,7 +167,6 @@ class JournalMember final : SharedFlush::Member {
       unlock_and_unmap(lock);
       if (!files_.flush(FileFlusher::Reach::all).has_value()) return 0;
       lock.lock();
-      files_.prove_durable();
     }
     // A round may have collected more during the sync.
     if (!leaves || collected_.position > files_.synced_position()) return lease;

@@ -19,7 +19,7 @@ class LogFlusher {
   // See FileFlusher. `journal` may be null.
   LogFlusher(VersionSet& versions, FlushSource& source, std::mutex& mutex, std::uint64_t position,
              std::shared_ptr<SharedFlush> journal)
-      : core_(versions.core), mutex_(mutex), files_(versions, source, mutex, position) {
+      : core_(versions.core), files_(versions, source, mutex, position) {
     if (journal) {
       member_ =
           std::make_unique<JournalMember>(std::move(journal), versions, source, mutex, files_);
@@ -50,14 +50,12 @@ class LogFlusher {
   // `appended`: the log has reached `end`, so if it ends earlier now the records were synced and
   // then truncated, and there is nothing to wait for.
   Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, bool appended = false) {
-    if (member_ && core_.marks.durable.load() < end && end <= core_.marks.end.load() &&
-        !flush_shared(deadline, /*gathers=*/true) && deadline &&
-        std::chrono::steady_clock::now() >= *deadline)
-      return false;
-    const auto flush = [this](GroupCommit::Lead lead) {
-      return flush_all(std::move(lead), /*may_lease=*/true);
-    };
-    return files_.commit().wait_durable(end, deadline, flush, appended);
+    // If this throws, readers would wait for the held records until somebody else syncs.
+    const auto owe = [end](FileFlusher* files) { files->owe_sync(end); };
+    std::unique_ptr<FileFlusher, decltype(owe)> unfinished(appended ? &files_ : nullptr, owe);
+    auto reached = await_flush(end, deadline, appended);
+    [[maybe_unused]] const FileFlusher* const finished = unfinished.release();
+    return reached;
   }
 
   // Calls the observers, so no lock may be held.
@@ -83,6 +81,17 @@ class LogFlusher {
  private:
   using Reach = FileFlusher::Reach;
 
+  Result<bool> await_flush(std::uint64_t end, const Deadline& deadline, bool appended) {
+    if (member_ && core_.marks.durable.load() < end && end <= core_.marks.end.load() &&
+        !flush_shared(deadline, /*gathers=*/true) && deadline &&
+        std::chrono::steady_clock::now() >= *deadline)
+      return false;
+    const auto flush = [this](GroupCommit::Lead lead) {
+      return flush_all(std::move(lead), /*may_lease=*/true);
+    };
+    return files_.commit().wait_durable(end, deadline, flush, appended);
+  }
+
   bool flush_shared(const Deadline& deadline, bool gathers) {
     if (!member_ || !member_->flush(deadline, gathers)) return false;
     tell_shared();
@@ -95,27 +104,15 @@ class LogFlusher {
     return {};
   }
 
-  // A sync write-protects the open frame's page, so storing the proof causes a page fault. A few
-  // waiters are woken before it. Many are woken after it, or each would meet that fault.
   Result<std::optional<Synced>> lead_flush(GroupCommit::Lead lead, Reach reach, bool may_lease) {
-    constexpr std::uint32_t many = 6;
-    GroupCommit::Lead leading = std::move(lead);
+    const GroupCommit::Lead leading = std::move(lead);
     const std::uint64_t before = files_.durable_position();
     VARVE_TRY_ASSIGN(const auto synced, files_.flush(reach));
-    if (!synced) return synced;
-    if (member_ && may_lease) member_->note_file_sync(files_.durable_position() - before);
-    // A replica may be truncated as soon as no thread leads, and nothing may then follow its end.
-    const bool first = files_.commit().covered_waiters() >= many || core_.closed.load() ||
-                       core_.options.replicator != nullptr;
-    if (!first) leading.reset();
-    const std::lock_guard lock(mutex_);
-    // Closing waits only for the leader, and the file may then belong to another process.
-    if (first || !core_.closed.load()) files_.prove_durable();
+    if (synced && member_ && may_lease) member_->note_file_sync(files_.durable_position() - before);
     return synced;
   }
 
   LogCore& core_;
-  std::mutex& mutex_;
   FileFlusher files_;
   std::unique_ptr<JournalMember> member_;
 };

@@ -35,6 +35,7 @@ struct Recovered {
   Manifest manifest{};
   LogEnd end{};
   std::uint64_t durable_offset = 0;
+  std::uint64_t durable_position = 0;  // reading: exact, whereas the offset may be a little less
   RecoveryReport report{};
   std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
   // Reading: those before it that the manifest does not know as sealed.
@@ -133,19 +134,20 @@ inline Result<Structure> look_at(StorageBackend& storage) {
 }
 
 inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure,
-                                    const Options& options) {
+                                    const Options& options,
+                                    SurveyFor purpose = SurveyFor::reading) {
   const Inventory& inventory = structure.inventory;
   structure.manifest.take_as_cut();
   VARVE_TRY(check_manifest(storage, structure.exists ? &structure.manifest : nullptr, inventory));
   if (!structure.exists) return no_log(storage, inventory, "there is no log here");
-  VARVE_TRY_ASSIGN(Survey found,
-                   survey(storage, structure.manifest, inventory, options, SurveyFor::reading));
+  VARVE_TRY_ASSIGN(Survey found, survey(storage, structure.manifest, inventory, options, purpose));
 
   Recovered recovered;
   recovered.report = report_of(found);
   recovered.manifest = std::move(found.manifest);
   recovered.end = found.end;
   recovered.durable_offset = durable_offset_of(found);
+  recovered.durable_position = found.durable_position;
   for (TailSegment& segment : found.tail) {
     if (found.lost.empty()) {
       if (!segment.chained) break;
@@ -181,6 +183,22 @@ inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Opti
     structure = std::move(now);
     end_before = end;
   }
+}
+
+// Syncs the tail of a log that has no writer, and returns the offset up to which the disk has it.
+// The page cache may show more after a failed write. Nullopt: the manifest is not that of
+// `generation`, so another writer has been at work.
+inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
+                                                      const Options& options,
+                                                      std::uint64_t generation) {
+  VARVE_TRY_ASSIGN(const Structure structure, look_at(storage));
+  if (structure.manifest.generation != generation) return std::optional<std::uint64_t>();
+  const auto synced = recover_as(storage, structure, options, SurveyFor::syncing);
+  VARVE_TRY(storage.sync_names());
+  VARVE_TRY_ASSIGN(const Structure now, look_at(storage));
+  if (now != structure) return std::optional<std::uint64_t>();
+  if (!synced) return synced.error();
+  return std::optional(synced->end.next_offset);
 }
 
 // ---- for writing -------------------------------------------------------------------------------

@@ -33,7 +33,8 @@ namespace varve::inline v0::detail {
 
 enum class SurveyFor : std::uint8_t {
   reading,
-  writing,         // reads from the medium itself, after flushing what the system still holds
+  syncing,         // reads from the medium itself, after flushing what the system still holds
+  writing,         // the same, and refuses damage
   marked_replica,  // the same for a manifest with a sync mark: an idle tail needs no flush
 };
 
@@ -199,7 +200,7 @@ class Surveyor {
 
   Result<SegmentScan> scan_bytes(TailSegment& segment, const SegmentState& start,
                                  const ScanOptions& options) {
-    if (writing_) {
+    if (purpose_ != SurveyFor::reading) {
       TailSource tail(*segment.file, segment.file_size);
       return scan_segment(tail, *segment.file, segment.file_size, start, options);
     }
@@ -238,7 +239,7 @@ class Surveyor {
     if (!found_.was_idle) {
       // Before any of it is read: what the system holds but the medium does not must get there, or
       // fail.
-      if (writing_)
+      if (purpose_ != SurveyFor::reading)
         for (const TailSegment& segment : found_.tail) VARVE_TRY(segment.file->file->sync());
       VARVE_TRY(scan_segments(start));
     }
@@ -345,7 +346,7 @@ class Surveyor {
   StorageBackend& storage_;
   const Options& options_;
   SurveyFor purpose_;
-  bool writing_ = purpose_ != SurveyFor::reading;
+  bool writing_ = purpose_ == SurveyFor::writing || purpose_ == SurveyFor::marked_replica;
   Survey found_{};
   LogEnd end_{};
   std::vector<std::uint64_t> missing_{};  // ids of listed segments without a usable file

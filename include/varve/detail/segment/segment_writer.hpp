@@ -272,6 +272,7 @@ class SegmentWriter {
   Position end_if_sealed() const noexcept { return store_.end_if_sealed(); }
   const std::byte* word1() const noexcept { return store_.word1(); }
   void certify(std::uint32_t sync_lag) noexcept { store_.certify(sync_lag); }
+  void mark_held(std::uint32_t mark) noexcept { store_.mark_held(mark); }
 
   // As the manifest is to remember it.
   SegmentMeta meta(bool sealed) const {

@@ -50,6 +50,10 @@ class Refresher {
   // Like refresh(), but it also fails while records may be missing after the log's end.
   virtual Result<void> refresh_end() { return refresh(); }
 
+  // For a reader that waits for known records to be synced. If the log has no writer, nobody else
+  // would do that, so this does.
+  virtual Result<void> sync_if_abandoned() { return {}; }
+
   // Sleeps, but for no longer than that, until an append may have moved the log's end, which was
   // `end`.
   virtual void pause(std::uint64_t end, std::chrono::microseconds longest) = 0;
@@ -135,7 +139,10 @@ struct LogCore {
   // Up to where a reader sees. After a failure what is not durable may never have been.
   std::uint64_t visible_end(Visible visible) const noexcept {
     const bool durable = visible == Visible::durable || failure.happened();
-    const std::uint64_t end = (durable ? marks.durable : marks.end).load(std::memory_order_acquire);
+    const std::uint64_t end =
+        visible == Visible::acknowledged && !durable && !replicated
+            ? marks.acknowledged()
+            : (durable ? marks.durable : marks.end).load(std::memory_order_acquire);
     annotate_acquire(&marks.end);
     if (!replicated || visible == Visible::appended) return end;
     return std::min(end, marks.committed.load(std::memory_order_acquire));
@@ -194,8 +201,18 @@ inline bool is_set(const std::atomic<bool>* flag) noexcept {
 inline bool is_over(const LogCore& core, Visible visible) noexcept {
   if (!core.closed.load()) return false;
   const Watermarks& marks = core.marks;
-  return visible != Visible::durable ||
-         marks.durable.load(std::memory_order_acquire) >= marks.end.load(std::memory_order_acquire);
+  const std::uint64_t end = marks.end.load(std::memory_order_acquire);
+  if (visible == Visible::acknowledged) return marks.acknowledged() >= end;
+  return visible != Visible::durable || marks.durable.load(std::memory_order_acquire) >= end;
+}
+
+// Refreshes a read-only log for a reader at `offset`, which sees up to reached().
+template <class End>
+Result<void> refresh_for(LogCore& core, std::uint64_t offset, const End& reached) {
+  auto refreshed = core.refresher->refresh_end();
+  if (offset < core.marks.end.load(std::memory_order_acquire) && offset >= reached())
+    VARVE_TRY(core.refresher->sync_if_abandoned());
+  return refreshed;
 }
 
 // Since when that record is waited for. Two that wait for different ones forget each other's.
@@ -214,12 +231,12 @@ template <class End>
 Result<bool> poll(LogCore& core, std::uint64_t offset, const End& reached, const Deadline& deadline,
                   const std::atomic<bool>* given_up) {
   using std::chrono::microseconds;
-  constexpr microseconds usual{1000}, longest{10'000};
+  constexpr microseconds shortest{100}, usual{1000}, longest{10'000};
   const auto begin = awaited_since(core, offset);
   const auto quiet = [&](auto now) { return std::chrono::ceil<microseconds>(now - begin) / 100; };
-  for (auto pause = std::max(microseconds{100}, quiet(std::chrono::steady_clock::now()));;
-       pause *= 2) {
-    const auto refreshed = core.refresher->refresh_end();
+  std::uint64_t known_end = core.marks.end.load(std::memory_order_acquire);
+  for (auto pause = std::max(shortest, quiet(std::chrono::steady_clock::now()));; pause *= 2) {
+    const auto refreshed = refresh_for(core, offset, reached);
     const std::uint64_t end = core.marks.end.load(std::memory_order_acquire);
     if (offset < reached()) {
       core.awaited.store(~std::uint64_t{0});  // who waits for more of it begins anew
@@ -230,6 +247,8 @@ Result<bool> poll(LogCore& core, std::uint64_t offset, const End& reached, const
     const auto now = std::chrono::steady_clock::now();
     if (is_set(given_up) || (deadline && now >= *deadline)) return false;
     const auto left = deadline ? std::chrono::ceil<microseconds>(*deadline - now) : longest;
+    // The record has come and its sync is near, which wakes nobody.
+    if (std::exchange(known_end, end) <= offset && offset < end) pause = shortest;
     pause = std::min(pause, std::clamp(quiet(now), usual, longest));
     core.refresher->pause(end, std::min(pause, left));
   }

@@ -243,9 +243,14 @@ class WatchHub {
     const std::uint64_t last = last_id_;  // a handler that watches again must not starve other logs
     Result<void> refreshed;
     if (core.refresher) {
+      const bool awaits_sync = std::ranges::any_of(group.requests, [&](const auto& one) {
+        const std::uint64_t offset = one.second.offset;
+        return offset < core.marks.end.load() && offset >= core.visible_end(one.second.visible);
+      });
       lock.unlock();
       refreshed = or_no_memory([&]() -> Result<void> {
-        const auto result = core.refresher->refresh_end();
+        auto result = core.refresher->refresh_end();
+        if (result && awaits_sync) result = core.refresher->sync_if_abandoned();
         return result ? result : in_log(*core.storage, result.error());
       });
       lock.lock();

@@ -2,6 +2,7 @@
 // move.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -34,13 +35,24 @@ class WatchedEvent : public EventCount {
 };
 
 struct Watermarks {
+  static constexpr std::uint64_t nothing_held = ~std::uint64_t{0};
+
+  // The end of what Visible::acknowledged shows, without replication.
+  std::uint64_t acknowledged() const noexcept {
+    const std::uint64_t appended_end = end.load(std::memory_order_acquire);  // `held` moves first
+    return std::min(appended_end, std::max(held.load(std::memory_order_acquire),
+                                           durable.load(std::memory_order_acquire)));
+  }
+
   std::atomic<std::uint64_t> start{0};
   // Stored after what it shows is in place, and its segment published.
   std::atomic<std::uint64_t> end{0};
   std::atomic<std::uint64_t> durable{0};
   std::atomic<std::uint64_t> committed{0};  // of a replicated log: what its replicas agreed on
-  WatchedEvent appended;                    // end moved, or nothing will move any more
-  WatchedEvent synced;  // durable moved, a flush ended, or nothing will move any more
+  // No record below it belongs to an append that waits for its sync.
+  std::atomic<std::uint64_t> held{nothing_held};
+  WatchedEvent appended;  // end or held moved, or nothing will move any more
+  WatchedEvent synced;    // durable moved, a flush ended, or nothing will move any more
 
   // Appends that wait to become durable sleep on one of these: one is for those that the flush in
   // progress covers, the other for those that need the next flush, and with each flush the two

@@ -2,6 +2,7 @@
 // grammar.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -113,6 +114,7 @@ inline SegmentHeader load_segment_header(const std::byte* at) noexcept {
 //   word 3   u64 sequence
 //   word 4   i64 append time (ms)
 //   word 5   u32 sync lag       u32 epoch                 (compacted: u32 span, u32 epoch)
+//                                                         (open: u32 held mark, u32 epoch)
 //   word 6   u64 body check                               (open: u32 sync lag, u32 its check)
 //
 // A frame is open while records are being added to it: each append publishes itself by one store to
@@ -122,6 +124,7 @@ inline SegmentHeader load_segment_header(const std::byte* at) noexcept {
 
 // Where those words stand that change while a frame is open.
 inline constexpr std::size_t word1_at = 8;
+inline constexpr std::size_t word5_at = 40;
 inline constexpr std::size_t word6_at = 48;
 
 inline constexpr std::uint16_t frame_magic_sealed = 0x4656;  // "VF"
@@ -249,6 +252,20 @@ inline std::uint64_t durability_word(std::uint32_t sync_lag, std::uint64_t salt,
   std::byte bytes[4];
   store_le(bytes, sync_lag);
   return pack(sync_lag, high32(checksum({bytes, 4}, salt + position.value)));
+}
+
+// The held mark of an open frame tells other processes from which offset on appends wait for their
+// sync. It has the low 31 bits of that offset, which is never far from the log's end.
+inline constexpr std::uint32_t no_held_mark = 0xFFFFFFFF;
+inline std::uint32_t held_mark_of(std::uint64_t offset) noexcept {
+  return low32(offset) & 0x7FFFFFFF;
+}
+
+// How many of the offsets below `end` the mark holds back.
+inline std::uint64_t held_count(std::uint32_t mark, std::uint64_t end) noexcept {
+  const std::uint32_t behind = held_mark_of(end - mark);
+  const bool is_ahead = behind >= 1u << 30;  // it is stored before its record
+  return mark == no_held_mark || is_ahead ? 0 : std::min<std::uint64_t>(behind, end);
 }
 
 // ---- compacted frames --------------------------------------------------------------------------

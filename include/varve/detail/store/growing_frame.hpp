@@ -22,7 +22,8 @@ class GrowingFrame {
   struct Growth {
     Bytes records{};
     std::uint32_t count = 0;
-    std::uint64_t durability = 0;  // the frame's durability word, as it is now
+    std::uint64_t durability = 0;            // the frame's durability word, as it is now
+    std::uint32_t held_mark = no_held_mark;  // only if `durability` is such a word
   };
 
   // What it has got since it was last looked at. Nullopt: it is to be read anew, for it is sealed
@@ -32,6 +33,7 @@ class GrowingFrame {
     const std::uint64_t word0 = load_acquire(frame.data());
     const std::uint64_t word1 = load_acquire(frame.data() + word1_at);
     Growth growth;
+    growth.held_mark = low32(load_acquire(frame.data() + word5_at));  // sealing stores word 6 first
     growth.durability = load_acquire(frame.data() + word6_at);
     if (word1 == pack(bytes_, high32(running_))) return std::optional(growth);
 

@@ -20,6 +20,7 @@ struct FrameFields {
   std::int64_t append_time_ms = 0;
   std::uint32_t epoch = 0;
   std::uint8_t flags = 0;
+  std::uint32_t held_mark = no_held_mark;  // only while it is open
 
   // Those of another frame, but for its flags.
   static FrameFields like(const FrameHeader& other, std::uint8_t flags) noexcept {
@@ -65,6 +66,7 @@ inline FrameHeader open_header(const FrameFields& fields, std::uint32_t sync_lag
                                std::uint64_t salt, Position position) noexcept {
   FrameHeader header = fields.header();
   header.magic = frame_magic_open;
+  header.sync_lag = fields.held_mark;
   const std::uint64_t hash = open_header_hash(header, salt, position);
   header.check = low32(hash);
   header.count = high32(hash);
@@ -136,6 +138,11 @@ class Store {
   // Says in the open frame how far behind it the durable end is.
   void certify(std::uint32_t sync_lag) noexcept {
     store_release(at(position_) + word6_at, durability_word(sync_lag, salt_, position_));
+  }
+
+  // Replaces the open frame's held mark. It covers the records that are published afterwards.
+  void mark_held(std::uint32_t mark) noexcept {
+    store_release(at(position_) + word5_at, pack(mark, header_.epoch));
   }
 
   // Where the next record of the open frame goes.
@@ -218,7 +225,7 @@ class Store {
   void store_header() noexcept {
     std::byte* frame = at(position_);
     store_release(frame + word6_at, header_.body_check);
-    store_release(frame + 40, pack(header_.sync_lag, header_.epoch));
+    store_release(frame + word5_at, pack(header_.sync_lag, header_.epoch));
     store_release(frame + 32, static_cast<std::uint64_t>(header_.append_time_ms));
     store_release(frame + 24, header_.sequence);
     store_release(frame + 16, header_.base_offset);

@@ -1,0 +1,191 @@
+// What readers see of records that wait for a sync, in the writer's process and in others.
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <future>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "journal_machine.hpp"
+#include "support/comes_true.hpp"
+#include "support/crash_copies.hpp"
+#include "support/encoded.hpp"
+#include "support/log_tools.hpp"
+#include "support/temp_dir.hpp"
+#include "varve/shared_reader.hpp"
+
+namespace varve::test::acknowledged_tests {
+
+using namespace std::chrono_literals;
+
+// Returns the offset at which the reader has caught up.
+std::uint64_t read_all(Reader& reader) {
+  while (reader.advance()) {
+  }
+  REQUIRE(reader.status());
+  return reader.next_offset().value;
+}
+
+std::uint64_t named_end(Log& log) {
+  Reader reader = log.open_reader("worker").value();
+  return read_all(reader);
+}
+
+std::uint64_t durable_end(const Log& log) {
+  Reader reader = log.reader({}, {.visible = Visible::durable});
+  return read_all(reader);
+}
+
+// Calls `action` just before the next sync of a segment.
+void before_sync(FaultyStorage& disk, std::function<void()> action) {
+  disk.on_call([next = std::make_shared<std::function<void()>>(std::move(action))](
+                   StorageOp op, std::string_view name) {
+    if (op == StorageOp::sync && name.starts_with("0") && *next) std::exchange(*next, nullptr)();
+  });
+}
+
+Options with_readers() {
+  Options options = with_app_codec();
+  options.reader_pins = true;
+  return options;
+}
+
+// A writer whose first record has Ack::os, and the same log as another process sees it.
+struct Queue {
+  Queue() { REQUIRE(append_text(writer, "first")); }
+
+  FaultyDisk disk = make_faulty_disk();
+  Log writer = open_log(disk, with_readers());
+  Log outside = open_log(disk, read_only(with_app_codec()));
+};
+
+TEST_CASE("named reader: gets no record before its sync", "[log][acknowledged]") {
+  Queue queue;
+  const std::string job(GENERATE(10U, 5000U), 'x');
+  std::pair<std::uint64_t, std::uint64_t> seen;
+  before_sync(*queue.disk, [&] {
+    for (int i = 0; i < 20; ++i) REQUIRE(append_text(queue.writer, std::string(1000, 'y')));
+    seen = {named_end(queue.writer), named_end(queue.outside)};
+  });
+  SECTION("append") { REQUIRE(append_text(queue.writer, job, {})); }
+  SECTION("append_async") {
+    REQUIRE(queue.writer.append_async({.value = bytes(job)}, {}, {}));
+    CHECK(queue.writer.end_offset() == Offset{2});
+    CHECK((named_end(queue.writer) == 1 && named_end(queue.outside) == 1));
+    REQUIRE(queue.writer.tick());
+  }
+  SECTION("submit") {
+    REQUIRE(Encoded({{"key", job}}).submit(queue.writer, Ack::disk));
+    REQUIRE(queue.writer.tick());
+  }
+  CHECK((seen.first == 1 && seen.second == 1));
+  CHECK((named_end(queue.writer) == 22 && named_end(queue.outside) == 22));
+}
+
+TEST_CASE("named reader: a later sync hides no record with Ack::os", "[log][acknowledged]") {
+  Queue queue;
+  REQUIRE(queue.writer.append_async({.value = bytes("second")}, os_ack, {}));
+  CHECK(queue.writer.end_offset() == Offset{2});
+  std::uint64_t seen = 0;
+  before_sync(*queue.disk, [&] { seen = named_end(queue.writer) + named_end(queue.outside); });
+  REQUIRE(queue.writer.wait({1}, Ack::disk, 1h));
+  CHECK(seen == 4);
+}
+
+TEST_CASE("named reader: the sync wakes whoever waits", "[log][acknowledged]") {
+  Queue queue;
+  Log& log = GENERATE(false, true) ? queue.outside : queue.writer;
+  Reader waiter = log.open_reader("waiter", {.start = Offset{1}}).value();
+  const Reader watcher = log.open_reader("watcher", {.start = Offset{1}}).value();
+  SharedReader pool(log.open_reader("pool", {.start = Offset{1}}).value());
+  REQUIRE(queue.writer.append_async({.value = bytes("job")}, {}, {}));
+  REQUIRE(queue.writer.end_offset() == Offset{2});
+  std::atomic<bool> watched{false};
+  const Watch watch = watcher.watch([&](const Result<void>& ok) { watched = bool(ok); }).value();
+  auto waited = std::async(std::launch::async, [&] { return waiter.wait(1h).value(); });
+  auto taken = std::async(std::launch::async, [&] { return pool.take(1h).value(); });
+  CHECK(waited.wait_for(50ms) == std::future_status::timeout);
+  CHECK((taken.wait_for(0ms) == std::future_status::timeout && !watched));
+  REQUIRE((GENERATE(false, true) ? queue.writer.close() : queue.writer.tick()));
+  CHECK(waited.get());
+  CHECK(taken.get().value().value == "job");
+  CHECK(comes_true([&] { return watched.load(); }));
+}
+
+TEST_CASE("named reader: a journal's sync releases the record", "[log][acknowledged]") {
+  shared_journal::Machine machine;
+  Log& writer = machine.join("jobs", with_readers());
+  Log outside = open_log(machine.disk("jobs"), read_only());
+  Reader waiter = writer.open_reader("waiter", {.start = Offset{3}}).value();
+  REQUIRE(writer.append_async({.value = bytes("job")}, {}, {}));
+  CHECK((writer.end_offset() == Offset{4} && named_end(writer) == 3 && named_end(outside) == 3));
+  auto waited = std::async(std::launch::async, [&] { return waiter.wait(1h).value(); });
+  CHECK(waited.wait_for(50ms) == std::future_status::timeout);
+  REQUIRE(writer.tick());
+  CHECK((waited.get() && named_end(outside) == 4 && durable_end(outside) == 4));
+}
+
+TEST_CASE("named reader: syncs what a killed writer has left", "[log][acknowledged]") {
+  Queue queue;
+  FaultyDisk left;
+  const bool cuts_power = GENERATE(false, true);
+  before_sync(*queue.disk, [&] {
+    REQUIRE(append_text(queue.writer, "behind the job"));
+    left = cuts_power ? copy_after_power_loss(*queue.disk, {.keep = 1})
+                      : queue.disk->copy_after_kill(make_memory_storage()).value();
+  });
+  REQUIRE(append_text(queue.writer, "job", {}));
+  Log log = open_log(left, read_only());
+  CHECK(read_values(log, {}).size() == 3);
+  CHECK(left->calls(StorageOp::sync) == 0);
+  SECTION("read") { CHECK(named_end(log) == 3); }
+  SECTION("durable") { CHECK(durable_end(log) == 3); }
+  SECTION("watch") {
+    std::promise<bool> ready;
+    const auto handler = [&](const Result<void>& ok) { ready.set_value(bool(ok)); };
+    const Watch watch = log.watch({2}, handler, Visible::acknowledged).value();
+    CHECK(ready.get_future().get());
+  }
+  CHECK(open_log(copy_after_power_loss(*left, {.keep = 0})).end_offset() == Offset{3});
+}
+
+TEST_CASE("named reader: never gets a record whose sync has failed", "[log][acknowledged]") {
+  Queue queue;
+  REQUIRE(queue.writer.sync());
+  Reader worker = queue.outside.open_reader("outside").value();
+  queue.disk->inject({.ops = {StorageOp::sync}});
+  REQUIRE(!append_text(queue.writer, "lost", {}));
+  CHECK(read_all(worker) == 1);
+  (void)queue.writer.close();
+  CHECK(read_all(worker) == 1);
+  CHECK(queue.outside.end_offset() == Offset{2});  // the page cache still has it
+  queue.writer = open_log(queue.disk, with_readers());
+  REQUIRE(append_text(queue.writer, "new"));
+  REQUIRE(worker.wait(1h).value());
+  CHECK(text(worker.next().value().value().value.value()) == "new");
+}
+
+TEST_CASE("durable reader: another process gets all that is durable", "[log][acknowledged]") {
+  const TempDir dir;
+  Log writer = open_log(dir.path());
+  const Log early = open_log(dir.path(), read_only());
+  for (int i = 0; i < 20; ++i) REQUIRE(append_text(writer, "order", {}));
+  for (int i = 0; i < 5; ++i) {
+    REQUIRE(append_text(writer, std::string(5000, 'm')));
+    const Log late = open_log(dir.path(), read_only());
+    CHECK(late.durable_offset() == writer.durable_offset());
+    CHECK(durable_end(early) == writer.durable_offset().value);
+  }
+}
+
+TEST_CASE("held mark: counts the offsets from it to the end", "[log][acknowledged]") {
+  const std::uint64_t end = GENERATE(std::uint64_t{5}, (std::uint64_t{1} << 40) + 2);
+  CHECK(detail::held_count(detail::held_mark_of(end - 4), end) == 4);
+  CHECK(detail::held_count(detail::held_mark_of(end), end) == 0);
+  CHECK(detail::held_count(detail::held_mark_of(end + 3), end) == 0);
+  CHECK(detail::held_count(detail::no_held_mark, end) == 0);
+}
+
+}  // namespace varve::test::acknowledged_tests
