@@ -125,9 +125,9 @@ class Manifest:
 
 
 def read_manifest(data: bytes) -> Manifest:
-    layout = struct.Struct("<8sII16sQQQIIIIQQQqQII")
+    layout = struct.Struct("<8sII16sQQQHHIIIQQQqQII")
     require(len(data) >= layout.size + 8, "it is missing or cut short")
-    (magic, version, size, log_id, _generation, start, next_id, flags, epochs, segments, dropped,
+    (magic, version, size, log_id, _generation, start, next_id, flags, compared, epochs, segments, dropped,
      next_offset, next_sequence, next_position, append_time, cleaned, compacted, zero) = layout.unpack_from(data)
     require(xxh3(data[:-8]) == int.from_bytes(data[-8:], "little"), "its check does not match")
     has_prefix = version == 3 or version == 2 and bool(flags & REPLICATED_FLAG)
@@ -151,6 +151,7 @@ def read_manifest(data: bytes) -> Manifest:
     if checkpoints:
         manifest.checkpoint = checkpoint = Checkpoint(*checkpoints[0])
         require(max(start, checkpoint.trim_offset) <= checkpoint.offset, "it starts after its checkpoint")
+    require(compared <= segments or compared == 0xFFFF, "it has compared more segments than it lists")
     require(cleaned < 1 << 63, "it is clean up to where no offset is")
     listed = [entry.id for entry in manifest.segments if entry.id & COMPACTED_ID and entry.sealed == 1]
     in_order = [id for id in listed if id in manifest.replaced]

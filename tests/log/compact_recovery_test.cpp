@@ -310,6 +310,29 @@ TEST_CASE("compaction: a damaged segment keeps later tombstones even if it was c
   }
 }
 
+TEST_CASE("compaction: no truncation takes the last value of a key after an interrupted pass",
+          "[compaction]") {
+  Compacting bench;
+  bench.how.join_segments = false;
+  bench.reopen();
+  for (const char* key : {"a", "b", "a", "b"}) {
+    REQUIRE(put(*bench.log, key, "value"));
+    REQUIRE(bench.log->roll());
+  }
+  REQUIRE(put(*bench.log, "c", "value"));
+  const auto fail_second_segment = [&](std::uint64_t, std::uint64_t) {
+    if (offsets_of(*bench.log).front() != 0)
+      bench.storage->inject({.ops = {StorageOp::write, StorageOp::allocate},
+                             .error = std::make_error_code(std::errc::no_space_on_device)});
+  };
+  REQUIRE_FALSE(bench.log->compact({.progress = fail_second_segment}));
+  REQUIRE(offsets_of(*bench.log) == std::vector<std::uint64_t>{1, 2, 3, 4});
+  if (GENERATE(false, true)) bench.reopen();
+  CHECK(fails_with(bench.log->truncate_suffix({2}), Errc::invalid_argument, {"below offset 4"}));
+  CHECK(fails_with(bench.log->checkpoint({2}, bytes("state")), Errc::invalid_argument));
+  CHECK(bench.log->truncate_suffix({4}));
+}
+
 TEST_CASE("compaction: a damaged segment is left alone, and so are tombstones after it",
           "[compaction][recovery]") {
   Compacting bench;

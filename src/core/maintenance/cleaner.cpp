@@ -380,7 +380,8 @@ Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
   }
   const MutexLock no_snapshot(versions_.locks.backup, std::adopt_lock);
   const MutexLock lock(versions_.locks.change);
-  const VersionEdit edit = rewrite_edit(*versions_.current(), made.meta, made.replaced);
+  VersionEdit edit = rewrite_edit(*versions_.current(), made.meta, made.replaced);
+  if (!core_.replicated) edit.compared_offset = made.compared_offset;  // a replica has its prefix
   if (core_.failure.happened() || !versions_.applies(edit)) {
     discard_rewritten(made.meta);
     if (core_.failure.happened()) return core_.failure.answer();

@@ -26,7 +26,7 @@ Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
         cannot + "; choose one from " + std::to_string(start) + " to " + std::to_string(end),
         {{start}, {end}});
   VARVE_TRY(check_end_keeps_checkpoint(core, {new_end}));
-  const std::uint64_t cleaned = core.cleaned.load();
+  const std::uint64_t cleaned = compacted_end(core);
   if (new_end < cleaned && new_end > start)
     return Error(Errc::invalid_argument,
                  cannot + ": compaction may have deleted older values of the keys below offset " +

@@ -43,6 +43,7 @@ struct Rewritten {
   SegmentMeta meta{};
   std::vector<SegmentMeta> replaced{};
   std::unique_ptr<GrowingIndex> index{};
+  std::uint64_t compared_offset = 0;  // records below it have superseded those that it lacks
 };
 
 // The header of a new compacted segment.
@@ -504,6 +505,7 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   VARVE_TRY(merger.flush());
   VARVE_TRY(output.finish());
 
+  made.compared_offset = map_end_;
   made.meta = first;
   made.meta.id = header.id;
   made.meta.end_offset = last.end_offset;

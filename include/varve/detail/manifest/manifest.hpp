@@ -92,6 +92,9 @@ struct ManifestFacts {
 
   // Compaction has seen all records below it, and left the latest of each key.
   std::uint64_t cleaned_offset = 0;
+  // Records below it may have superseded others. It is above `cleaned_offset` after a pass that was
+  // interrupted or met damage. Stored as a number of segments, so it may grow to the end of one.
+  std::uint64_t compared_offset = 0;
 
   // Where the compacted prefix of a replica ends. Only the frames after it are one entry each.
   std::uint64_t prefix_sequence = 0;
@@ -365,6 +368,22 @@ inline const SegmentMeta* Manifest::segment_up_to(std::uint64_t offset) const no
   return after == segments.begin() ? nullptr : &*std::prev(after);
 }
 
+inline constexpr std::ptrdiff_t compared_segments_max = 0xFFFF;  // stands for all
+
+inline std::uint16_t compared_segments(const Manifest& manifest) noexcept {
+  if (manifest.compared_offset <= manifest.cleaned_offset) return 0;
+  const auto count = std::ranges::count_if(manifest.segments, [&](const SegmentMeta& one) {
+    return one.base_offset < manifest.compared_offset;
+  });
+  return static_cast<std::uint16_t>(std::min(count, compared_segments_max));
+}
+
+inline std::uint64_t compared_offset(const Manifest& manifest, std::size_t segments) noexcept {
+  if (segments == 0) return 0;
+  const bool is_listed = segments < compared_segments_max && segments <= manifest.segments.size();
+  return is_listed ? manifest.segments[segments - 1].end_offset : manifest.next_offset;
+}
+
 inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
@@ -391,6 +410,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
                (manifest.encrypted ? flag_encrypted : 0u) | (manifest.is_copy ? flag_copy : 0u) |
                (manifest.has_values ? flag_values : 0u) |
                (manifest.truncating ? flag_truncating : 0u));
+  store_le(at + 58, compared_segments(manifest));
   store_le(at + 60, static_cast<std::uint32_t>(manifest.epochs.size()));
   store_le(at + 64, static_cast<std::uint32_t>(manifest.segments.size()));
   store_le(at + 68, static_cast<std::uint32_t>(manifest.dropped.size()));
@@ -512,6 +532,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
                                  load_le<std::uint64_t>(at + 24)};
     ++segment;
   }
+  manifest.compared_offset = compared_offset(manifest, flags >> 16U);
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   return manifest;
 }

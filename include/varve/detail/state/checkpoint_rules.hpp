@@ -13,6 +13,13 @@
 
 namespace varve::inline v0::detail {
 
+// Below this offset, compaction may have removed tombstones, or the older values of a record's key.
+inline std::uint64_t compacted_end(const LogCore& core) {
+  const auto facts = core.current.facts();
+  return std::max({core.cleaned.load(), facts->compared_offset,
+                   facts->has_prefix() ? facts->prefix_offset : 0});
+}
+
 // Whether the log can take a checkpoint at `offset` now. `truncations`: Truncations::count() from
 // before the state was written.
 inline Result<void> check_checkpoint_offset(const LogCore& core, Offset offset,
@@ -30,9 +37,7 @@ inline Result<void> check_checkpoint_offset(const LogCore& core, Offset offset,
   if (const std::uint64_t cut = core.truncations.lowest_since(truncations); cut < offset.value)
     return Error(Errc::offset_out_of_range, cannot + ": the log was truncated at offset " +
                                                 std::to_string(cut) + " while it was written");
-  const auto facts = core.current.facts();
-  const std::uint64_t compacted =
-      std::max(core.cleaned.load(), facts->has_prefix() ? facts->prefix_offset : 0);
+  const std::uint64_t compacted = compacted_end(core);
   if (offset.value < compacted)
     return Error(Errc::invalid_argument,
                  cannot + ": compaction may have deleted tombstones below offset " +

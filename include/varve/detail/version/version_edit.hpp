@@ -53,6 +53,7 @@ struct VersionEdit : FactsEdit {
   std::optional<std::uint32_t> epoch{};
   std::optional<std::optional<CheckpointMeta>> checkpoint{};
   std::optional<std::uint64_t> cleaned_offset{};
+  std::uint64_t compared_offset = 0;  // raises that of the manifest
   std::optional<PrefixEnd> prefix{};
 
   // Appends are paused, and continue at `end`. Every rolled or active segment is sealed, dropped
@@ -112,7 +113,11 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
     facts.next_position = edit.end->next_position;
     facts.append_time_ms = edit.end->append_time_ms;
   }
-  if (edit.moves_end) facts.cleaned_offset = std::min(facts.cleaned_offset, facts.next_offset);
+  facts.compared_offset = std::max(facts.compared_offset, edit.compared_offset);
+  if (edit.moves_end) {
+    facts.cleaned_offset = std::min(facts.cleaned_offset, facts.next_offset);
+    facts.compared_offset = std::min(facts.compared_offset, facts.next_offset);
+  }
   apply_epochs(facts, edit);
 
   const auto note_id = [&](const SegmentMeta& one) {
