@@ -7,9 +7,10 @@
 //   }
 //
 // Log::open_reader stores a new name at once, and resumes an existing one at its last commit. So
-// every record is delivered at least once. A position holds back retention and
-// Options::delete_consumed. If records were deleted all the same, by Log::truncate_prefix or after
-// the position expired, the first read fails with Errc::offset_out_of_range.
+// every record is delivered at least once. A position holds back retention, checkpoints, the
+// removal of tombstones and Options::delete_consumed. If records were deleted all the same, by
+// Log::truncate_prefix or after the position expired, the first read fails with
+// Errc::offset_out_of_range.
 //
 // A name is in use until its Reader is destroyed or its process ends. Meanwhile Log::open_reader
 // and Log::remove_reader return Errc::locked for it. When a named Reader finds no more records, it
