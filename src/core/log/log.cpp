@@ -136,6 +136,8 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   SnapshotOptions how = options;
   if (how.logger == nullptr) how.logger = core->options.logger.get();
   if (impl_->appender) {
+    // Not every storage can tell that it has a writer.
+    if (!how.time_percent) how.time_percent = time_percent_beside_writer;
     kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
                                        /*is_snapshot=*/true);
     if (auto ready = impl_->prepare_snapshot(); !ready) {

@@ -243,6 +243,9 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   editor = std::make_unique<LogEditor>(*versions, *appender);
   maintenance = std::make_unique<Maintenance>(*editor);
   VARVE_TRY(editor->pins.recover());
+  // The log must open on a full disk too, and damaged values are reported to those who use them.
+  if (recovered.has_value_file && (keys || !recovered.manifest.has_values) && !renew_values())
+    VARVE_TRY(appender->check_open());
   if (core->options.log_bytes_max != 0 ||
       recovered.end.next_position >= VersionSet::spare_from_bytes)
     versions->reserve_space();
