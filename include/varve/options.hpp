@@ -260,10 +260,10 @@ struct Options {
   // log always does so.
   bool keep_batch_ends = false;
 
-  // Encrypts every new batch and checkpoint, after compression, and decrypts stored ones; see
+  // Encrypts the values and every new batch and checkpoint, and decrypts stored ones; see
   // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format. So does
-  // opening for writing with a cipher that cannot decrypt the last record or the checkpoint, or has
-  // another secret for one of Log::key_names(). So do appends and checkpoints without a cipher,
+  // opening for writing with a cipher that cannot decrypt the last record, checkpoint or values, or
+  // has another secret for one of Log::key_names(). So does storing any of them without a cipher,
   // once the log was opened for writing with one that encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};
 

@@ -220,7 +220,7 @@ class Log:
 
     @property
     def epoch(self) -> int:
-        """The epoch of new records. It rises after a crash or a suffix truncation."""
+        """The epoch of new records. It rises after a crash, a suffix truncation or a restore."""
         return self._seen(lib.varve_epoch(self._log))
 
     def find_time(self, timestamp_ms: int) -> int:
@@ -307,7 +307,7 @@ class Log:
         lib.varve_checkpoint_remove(self._log)
 
     def key_usage(self, key_id: int) -> int:
-        """How many stored records and checkpoints need the key. Reads the whole log."""
+        """How many records and checkpoints need the key, plus 1 for values. Reads the whole log."""
         uses = c_uint64()
         lib.varve_key_usage(self._log, _arguments.key_id(key_id), uses)
         return uses.value
