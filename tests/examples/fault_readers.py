@@ -154,7 +154,8 @@ def outbox_kills(outbox: str, _: str, directory: Path) -> None:
 def outbox_damage(outbox: str, _: str, directory: Path) -> None:
     log = directory / "log"
     finish(outbox, log, "place", "300")
-    assert lines_of(outbox, shutil.copytree(log, directory / "copy"), "relay", "1") == ["0 1 id=1-0"]
+    copy = shutil.copytree(log, directory / "copy")
+    assert lines_of(outbox, copy, "relay", "1") == ["0 1 id=1-0"]
     damage(log, lambda data: 8000)
     for _start in range(2):
         relayed, errors = finish(outbox, log, "relay", "300", status=1)

@@ -134,7 +134,7 @@ def read_manifest(data: bytes) -> Manifest:
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
     known_flags = CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG | ENCRYPTED_FLAG | COPY_FLAG | VALUES_FLAG
-    require(not flags & ~known_flags, "it has unknown flags", Unknown)
+    require(not flags & 0xFFFF & ~known_flags, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
     checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version == 3))
