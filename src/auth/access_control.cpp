@@ -178,6 +178,9 @@ Result<void> AccessControl::alter_user(std::string_view user, std::span<const Cr
   if (const auto found = impl_->users.users.find(user); found != impl_->users.users.end())
     for (const Credential& credential : found->second) next[credential.mechanism] = credential;
   lock.unlock();
+  // No URL can name them. A stored user of such a name keeps working.
+  if (next.empty() && (user == "." || user == ".."))
+    return Error(Errc::invalid_argument, "'.' and '..' are not user names; choose another");
   for (const Mechanism mechanism : remove)
     if (next.erase(mechanism) == 0)
       return not_found("the user '" + std::string(user) + "' has no " +

@@ -20,6 +20,11 @@ inline void require_group_ok(stream::Errc code, const std::string& group) {
       code == stream::Errc::rebalance_in_progress || code == stream::Errc::non_empty_group)
     throw Failure(409, "non_empty_group",
                   fmt::format("the group {} has members; stop them first", in_quotes(group)));
+  if (code == stream::Errc::group_subscribed_to_topic)
+    throw Failure(409, "group_in_use",
+                  fmt::format("the group {} records which dead letters its queue has resent; "
+                              "delete the queue first",
+                              in_quotes(group)));
   require_ok({code, code == stream::Errc::policy_violation ? stream::group_limit_advice : ""});
 }
 

@@ -67,6 +67,9 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     if (creates() && name.starts_with(resend_group_prefix))
       return {Errc::invalid_group_id,
               fmt::format("names that start with '{}' are reserved", resend_group_prefix)};
+    // No URL can name them.
+    if (creates() && (name == "." || name == ".."))
+      return {Errc::invalid_group_id, "'.' and '..' are not queue names; choose another"};
     if (creates() && change_.topics.empty())
       return {Errc::invalid_request, "a queue needs at least one topic"};
     for (const std::string& topic : change_.topics)

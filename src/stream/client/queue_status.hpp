@@ -9,14 +9,9 @@
 #include <vector>
 
 #include "stream/api/service.hpp"
+#include "stream/share/resend_group.hpp"
 
 namespace varve::inline v0::stream {
-
-// The share group that reads a queue's dead-letter topic. Its finished records have been resent.
-inline constexpr std::string_view resend_group_prefix = "__resend.";
-inline std::string resend_group_of(const std::string& queue) {
-  return std::string(resend_group_prefix) + queue;
-}
 
 struct QueuePartition {
   TopicPartition id{};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/share/resend_group.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -121,8 +122,13 @@ void CoordinatorShard::serve(Sent<DescribeGroup>& sent) {
 }
 
 void CoordinatorShard::serve(Sent<DeleteGroup>& sent) {
-  if (!shares_.contains(sent.request.group)) return serve_by(sent, groups_);
-  shares_.remove(sent.request.group, std::move(sent.done));
+  const std::string& name = sent.request.group;
+  if (!shares_.contains(name)) return serve_by(sent, groups_);
+  // Without it, the jobs that the queue has resent would be dead letters again.
+  if (name.starts_with(resend_group_prefix) &&
+      shares_.contains(name.substr(resend_group_prefix.size())))
+    return sent.done(Errc::group_subscribed_to_topic);
+  shares_.remove(name, std::move(sent.done));
 }
 
 // Reports of lag ask for all offsets, and get a share group's first unfinished records.
