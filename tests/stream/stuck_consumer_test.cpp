@@ -24,6 +24,17 @@ TEST_CASE("group: a member has lag before its first commit", "[stream][group]") 
   CHECK(findings().empty());
 }
 
+TEST_CASE("group: its lag counts partitions without a commit or a member", "[stream][group]") {
+  Rig rig;
+  rig.create("t", 3);
+  for (const std::int32_t partition : {0, 1, 2}) rig.produce(batch_of({"a", "b"}), {"t", partition});
+  REQUIRE(rig.commit({"g"}, 2, {"t", 1}) == Errc::none);
+  std::vector<std::uint64_t> lags;
+  const GroupInfo group = rig.broker->groups().value().at(0);
+  for (const GroupPosition& one : group.positions) lags.push_back(one.lag);
+  CHECK(lags == std::vector<std::uint64_t>{2, 0, 2});
+}
+
 TEST_CASE("transaction: an operator finds and aborts an open one", "[stream][transaction]") {
   Rig rig;
   Broker& broker = *rig.broker;

@@ -1,6 +1,7 @@
 // varve group list, describe, reset and delete.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -111,8 +112,9 @@ Result<GroupMembers> find_group(const Client& client, const std::string& name) {
   return GroupMembers{.members = share->at("members"), .share = *share};
 }
 
-// Knows which partitions can be asked for their end, so that a deleted topic or a partition
-// without a leader does not hide the lag of the others.
+// Computes what the broker's group_lag() does, from requests that every Kafka broker serves. It
+// knows which partitions can be asked for their end, so that a deleted topic or a partition without
+// a leader does not hide the lag of the others.
 class LagCalculator {
  public:
   static Result<LagCalculator> create(const Client& client) {
@@ -121,68 +123,52 @@ class LagCalculator {
     LagCalculator calculator;
     for (const auto& topic : span_of((*metadata)->topics, (*metadata)->topic_cnt))
       for (const auto& partition : span_of(topic.partitions, topic.partition_cnt))
-        if (partition.leader >= 0 && partition.err == RD_KAFKA_RESP_ERR_NO_ERROR)
-          calculator.available_[{topic.topic, partition.id}] = 0;
+        calculator.is_online_[topic.topic][partition.id] =
+            partition.leader >= 0 && partition.err == RD_KAFKA_RESP_ERR_NO_ERROR;
     return calculator;
   }
 
-  // One object for each partition that has a committed offset or an owner.
-  Result<Json> partitions(const Client& client, PartitionOffsets committed,
-                          const std::map<TopicPartition, std::string>& owners) const {
-    for (const auto& entry : owners) committed.emplace(entry.first, -1);
-    PartitionOffsets asked = committed;
-    std::erase_if(asked, [&](const auto& entry) { return !available_.contains(entry.first); });
-    const Result<PartitionRanges> ranges = ranges_of(client, asked);
+  // One object for each partition of the topics in which the group has an offset or a member.
+  // Asks only for the ranges that are not `known`, and adds them.
+  Result<Json> partitions(const Client& client, const PartitionOffsets& committed,
+                          const GroupMembers& group, PartitionRanges& known) const {
+    std::set<std::string> topics;
+    for (const auto& entry : committed) topics.insert(entry.first.topic);
+    for (const auto& entry : group.owners) topics.insert(entry.first.topic);
+    PartitionOffsets all = committed;
+    PartitionOffsets asked;
+    for (const std::string& topic : topics) {
+      if (!is_online_.contains(topic)) continue;
+      for (const auto& [partition, online] : is_online_.at(topic)) {
+        const TopicPartition id{topic, partition};
+        all.emplace(id, -1);
+        if (online && !known.end.contains(id)) asked[id] = 0;
+      }
+    }
+    Result<PartitionRanges> ranges = asked.empty() ? PartitionRanges() : ranges_of(client, asked);
     if (!ranges) return ranges.error();
+    known.start.merge(ranges->start);
+    known.end.merge(ranges->end);
     Json rows = Json::array();
-    for (const auto& [id, offset] : committed) {
+    for (const auto& [id, offset] : all) {
       Json row = {{"topic", json_of(id.topic)},
                   {"partition", id.partition},
                   {"committed_offset", offset < 0 ? Json() : Json(offset)},
                   {"end_offset", nullptr},
                   {"lag", nullptr},
-                  {"member", owners.contains(id) ? json_of(owners.at(id)) : Json()}};
-      if (asked.contains(id)) {
-        const std::int64_t end = ranges->end.at(id);
+                  {"member", group.owners.contains(id) ? json_of(group.owners.at(id)) : Json()}};
+      if (known.end.contains(id)) {
+        const std::int64_t end = known.end.at(id);
         row["end_offset"] = end;
-        row["lag"] = lag_in(*ranges, id, offset);
+        row["lag"] = std::max<std::int64_t>(end - std::max(offset, known.start.at(id)), 0);
       }
       rows.push_back(std::move(row));
     }
     return rows;
   }
 
-  static std::int64_t total(const Json& partitions) {
-    std::int64_t lag = 0;
-    for (const Json& row : partitions)
-      if (!row["lag"].is_null()) lag += row["lag"].get<std::int64_t>();
-    return lag;
-  }
-
-  // The total alone. Asks only for the ranges that are not `known`, and adds them.
-  Result<std::int64_t> total(const Client& client, PartitionOffsets committed,
-                             const GroupMembers& group, PartitionRanges& known) const {
-    for (const auto& entry : group.owners) committed.emplace(entry.first, -1);
-    std::erase_if(committed, [&](const auto& entry) { return !available_.contains(entry.first); });
-    const auto is_known = [&](const auto& entry) { return known.end.contains(entry.first); };
-    if (!std::ranges::all_of(committed, is_known)) {
-      Result<PartitionRanges> ranges = ranges_of(client, committed);
-      if (!ranges) return ranges.error();
-      known.start.merge(ranges->start);
-      known.end.merge(ranges->end);
-    }
-    std::int64_t lag = 0;
-    for (const auto& [id, offset] : committed) lag += lag_in(known, id, offset);
-    return lag;
-  }
-
  private:
-  static std::int64_t lag_in(const PartitionRanges& ranges, const TopicPartition& id,
-                             std::int64_t offset) {
-    return std::max<std::int64_t>(ranges.end.at(id) - std::max(offset, ranges.start.at(id)), 0);
-  }
-
-  PartitionOffsets available_;
+  std::map<std::string, std::map<std::int32_t, bool>> is_online_;
 };
 
 Result<Json> group_json(const Client& client, const LagCalculator& lag, const std::string& name) {
@@ -194,13 +180,20 @@ Result<Json> group_json(const Client& client, const LagCalculator& lag, const st
   if (group->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD && committed->empty())
     return kafka_error(fmt::format("cannot describe group '{}'", name),
                        RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND);
-  const Result<Json> partitions = lag.partitions(client, *committed, group->owners);
+  PartitionRanges ranges;
+  const Result<Json> partitions = lag.partitions(client, *committed, *group, ranges);
   if (!partitions.has_value()) return partitions.error();
-  return Json{{"group", json_of(name)},
-              {"state", rd_kafka_consumer_group_state_name(group->state)},
-              {"lag", LagCalculator::total(*partitions)},
-              {"members", group->members},
-              {"partitions", *partitions}};
+  Json described = {{"group", json_of(name)},
+                    {"state", rd_kafka_consumer_group_state_name(group->state)}};
+  set_total_lag(described, *partitions);
+  described["members"] = group->members;
+  described["partitions"] = *partitions;
+  return described;
+}
+
+// A lag that leaves out offline partitions ends with a plus.
+std::string lag_text(const Json& group) {
+  return group.at("lag").dump() + (group.contains("partitions_offline") ? "+" : "");
 }
 
 // The requests for all these groups are in flight together.
@@ -213,14 +206,14 @@ void add_group_rows(const Client& client, const LagCalculator& lag,
   PartitionRanges ranges;
   const auto fill = [&](std::size_t i, Json& row) -> Result<void> {
     const auto group = members_of(client, names[i], std::move(asked[i].first));
-    auto committed = committed_offsets(client, names[i], std::move(asked[i].second));
+    const auto committed = committed_offsets(client, names[i], std::move(asked[i].second));
     if (!group) return group.error();
     if (!committed) return committed.error();
-    const auto total = lag.total(client, *std::move(committed), *group, ranges);
-    if (!total.has_value()) return total.error();
+    const auto partitions = lag.partitions(client, *committed, *group, ranges);
+    if (!partitions.has_value()) return partitions.error();
     row["state"] = rd_kafka_consumer_group_state_name(group->state);
     row["members"] = group->members.size();
-    row["lag"] = *total;
+    set_total_lag(row, *partitions);
     return {};
   };
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -248,6 +241,8 @@ Result<void> list_groups(const Client& client, const GroupRequest&, Report& repo
     add_group_rows(client, *lag,
                    std::span(names).subspan(i, std::min(step_groups, names.size() - i)), groups);
   add_share_group_rows(client, groups);
+  for (Json& row : groups)
+    if (!report.json() && row.contains("partitions_offline")) row["lag"] = lag_text(row);
   report.list(groups, {"group", "state", "members", "lag"});
   for (const auto* error : span_of(rd_kafka_ListConsumerGroups_result_errors, event->get()))
     VARVE_CLI_TRY(check_kafka(error, what));
@@ -257,7 +252,7 @@ Result<void> list_groups(const Client& client, const GroupRequest&, Report& repo
 void print_group_details(const Json& group, Report& report) {
   if (group.contains("type")) report.line("type   " + group.at("type").get<std::string>());
   report.line("state  " + group.at("state").get<std::string>());
-  report.line("lag    " + group.at("lag").dump());
+  report.line("lag    " + lag_text(group));
   report.line("");
   report.list(group.at("partitions"),
               {"topic", "partition", "committed_offset", "end_offset", "lag", "member"});

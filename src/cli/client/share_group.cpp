@@ -78,10 +78,8 @@ Result<Json> share_group_json(WireClient& node, const std::string& name) {
   }
   const auto known = [](std::int64_t number) { return number < 0 ? Json() : Json(number); };
   Json partitions = Json::array();
-  std::int64_t lag = 0;
   for (const auto& topic : offsets->topics) {
     for (const auto& one : topic.partitions) {
-      lag += std::max<std::int64_t>(one.lag, 0);
       partitions.push_back({{"topic", topic.name},
                             {"partition", one.index},
                             {"committed_offset", known(one.start_offset)},
@@ -90,9 +88,11 @@ Result<Json> share_group_json(WireClient& node, const std::string& name) {
                             {"member", nullptr}});
     }
   }
-  return Json{{"group", json_of(name)}, {"type", "share"},
-              {"state", group->state},  {"lag", lag},
-              {"members", members},     {"partitions", partitions}};
+  Json described = {{"group", json_of(name)}, {"type", "share"}, {"state", group->state}};
+  set_total_lag(described, partitions);
+  described["members"] = std::move(members);
+  described["partitions"] = std::move(partitions);
+  return described;
 }
 
 TopicPartition share_row_id(const Json& row) {
@@ -118,12 +118,26 @@ Result<void> list_share_node(const Client& client, const rd_kafka_metadata_broke
     }
     row["state"] = group->at("state");
     row["members"] = group->at("members").size();
-    row["lag"] = group->at("lag");
+    set_total_lag(row, group->at("partitions"));
   }
   return {};
 }
 
 }  // namespace
+
+void set_total_lag(Json& group, const Json& partitions) {
+  std::int64_t lag = 0;
+  std::int64_t offline = 0;
+  for (const Json& row : partitions) {
+    if (row.at("lag").is_null()) {
+      ++offline;
+    } else {
+      lag += row.at("lag").get<std::int64_t>();
+    }
+  }
+  group["lag"] = lag;
+  if (offline > 0) group["partitions_offline"] = offline;
+}
 
 Result<Json> describe_share_group(const Client& client, const std::string& name) {
   const auto node = connect_share_coordinator(client, name);

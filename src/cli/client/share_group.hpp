@@ -8,6 +8,9 @@
 
 namespace varve::cli {
 
+// Sets "lag" of any group to the sum of its partitions, and "partitions_offline" if some have none.
+void set_total_lag(Json& group, const Json& partitions);
+
 // The object that 'group describe' prints; null if `name` is not a share group.
 Result<Json> describe_share_group(const Client& client, const std::string& name);
 

@@ -36,6 +36,8 @@ Json group_summary(const stream::GroupDescription& group, const Lags& lags) {
                   {"member_count", group.members.size()},
                   {"lag", lag}};
   if (held_back > 0) summary["held_back"] = held_back;
+  if (const auto offline = std::ranges::count(lags, -1, &stream::PartitionLag::high_watermark))
+    summary["partitions_offline"] = offline;
   if (group.protocol_type == "share") summary["type"] = "share";
   return summary;
 }

@@ -8,6 +8,7 @@
 namespace varve::inline v0::kafka {
 namespace {
 
+using ShareLags = stream::Listing<stream::PartitionLag>;
 using ShareOffsetsAnswer = wire::DescribeShareGroupOffsetsResponse::Group;
 
 // Returns whether it is success.
@@ -40,20 +41,17 @@ void set_share_group(const Call& call, stream::ShareGroupDescription group,
   answer.assignor = "simple";
 }
 
-std::vector<wire::Topic<std::int32_t>> visible_shares(const Call& call,
-                                                      const stream::ShareGroupDescription& group) {
+std::vector<wire::Topic<std::int32_t>> visible_shares(const Call& call, const ShareLags& lags) {
   std::vector<wire::Topic<std::int32_t>> topics;
-  for (const stream::ShareProgress& one : group.progress)
+  for (const stream::PartitionLag& one : lags.items)
     if (call.allows(Operation::describe, ResourceType::topic, one.partition.topic))
       partitions_of(topics, one.partition.topic).push_back(one.partition.partition);
   return topics;
 }
 
-void set_share_offsets(Call& call, const stream::ShareGroupDescription& group,
+void set_share_offsets(Call& call, const ShareLags& lags,
                        const std::vector<wire::Topic<std::int32_t>>& topics,
                        ShareOffsetsAnswer& answer) {
-  stream::DescribePartitions ends;
-  std::vector<std::pair<stream::ShareProgress, std::int64_t*>> lags;
   answer.topics.reserve(topics.size());
   for (const auto& [name, indexes] : topics) {
     const Code refused = authorize_topic(call, Operation::describe, name);
@@ -65,20 +63,12 @@ void set_share_offsets(Call& call, const stream::ShareGroupDescription& group,
       if (refused != Code::none) continue;
       const stream::TopicPartition id{name, index};
       const auto found =
-          std::ranges::lower_bound(group.progress, id, {}, &stream::ShareProgress::partition);
-      if (found == group.progress.end() || found->partition != id || found->start < 0) continue;
-      partitions.back().start_offset = found->start;
-      ends.partitions.push_back(id);
-      lags.emplace_back(*found, &partitions.back().lag);
+          std::ranges::lower_bound(lags.items, id, {}, &stream::PartitionLag::partition);
+      if (found == lags.items.end() || found->partition != id) continue;
+      partitions.back().start_offset = found->committed;
+      if (found->high_watermark >= 0) partitions.back().lag = found->lag;
     }
   }
-  if (call.version() < 1) return;
-  call.context().routed->send(
-      std::move(ends), call.then<stream::DescribePartitions::Reply>([lags](const auto& described) {
-        for (std::size_t i = 0; i < lags.size(); ++i)
-          if (described.at(i).status.ok())
-            *lags[i].second = stream::share_lag(lags[i].first, described[i]);
-      }));
 }
 
 // The continuation that copies the reply's items to `errors`.
@@ -138,13 +128,18 @@ void handle(Call& call, wire::DescribeShareGroupOffsetsRequest& request,
     ShareOffsetsAnswer& answer = response.groups.emplace_back(ShareOffsetsAnswer{asked.id});
     answer.error = authorize_group(call, Operation::describe, asked.id);
     if (answer.error != Code::none) continue;
-    call.send(stream::DescribeShareGroup{asked.id}, [&call, &asked, &answer](const auto& group) {
-      // An unknown group has no offsets.
-      if (group.status.code != Code::group_id_not_found && !set_share_status(answer, group.status))
-        return;
-      set_share_offsets(call, group, asked.topics ? *asked.topics : visible_shares(call, group),
+    const auto measured = [&call, &asked, &answer](const ShareLags& lags) {
+      if (!set_share_status(answer, {lags.error})) return;
+      set_share_offsets(call, lags, asked.topics ? *asked.topics : visible_shares(call, lags),
                         answer);
-    });
+    };
+    call.send(stream::DescribeShareGroup{asked.id},
+              [&call, &asked, &answer, measured](const auto& group) {
+                // An unknown group has no offsets.
+                if (group.status.code == Code::group_id_not_found) return measured({});
+                if (set_share_status(answer, group.status))
+                  stream::group_lag(*call.context().routed, asked.id, call.then<ShareLags>(measured));
+              });
   }
 }
 

@@ -2,18 +2,23 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "stream/base/executor.hpp"
+#include "stream/client/queue_topics.hpp"
+#include "stream/client/topic_replication.hpp"
+#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 struct GroupPositions {
   FetchOffsetsResult committed{};
-  std::vector<ShareProgress> shares{};  // sorted
+  std::optional<std::vector<ShareProgress>> shares{};  // of a share group; sorted
+  bool starts_at_end = false;
 };
 
 std::int64_t lag_from(std::int64_t offset, const PartitionDescription& partition) {
@@ -21,45 +26,55 @@ std::int64_t lag_from(std::int64_t offset, const PartitionDescription& partition
   return std::max<std::int64_t>(partition.high_watermark - next, 0);
 }
 
-PartitionLag lag_of(const CommittedOffset& committed, const std::vector<ShareProgress>& shares,
+PartitionLag lag_of(const CommittedOffset& committed, const GroupPositions& group,
                     const PartitionDescription& partition) {
   if (!partition.status.ok()) return {committed.partition, committed.offset};
-  const auto shared =
-      std::ranges::lower_bound(shares, committed.partition, {}, &ShareProgress::partition);
-  const std::int64_t lag = shared != shares.end() && shared->partition == committed.partition
-                               ? share_lag(*shared, partition)
-                               : lag_from(committed.offset, partition);
+  const std::int64_t lag =
+      group.shares
+          ? share_lag(share_progress_in(*group.shares, partition, group.starts_at_end), partition)
+          : lag_from(committed.offset, partition);
   return {committed.partition, committed.offset, partition.high_watermark, lag,
           std::min(lag, partition.held_back())};
 }
 
-void add_uncommitted(const Catalog& catalog, const GroupDescription& group,
+std::set<std::string> assigned_topics(const GroupDescription& group) {
+  std::set<std::string> topics;
+  if (group.protocol_type != "consumer") return topics;
+  for (const MemberDescription& member : group.members)
+    if (const auto assigned = decode_assignment(member.assignment))
+      for (const TopicPartition& id : *assigned) topics.insert(id.topic);
+  return topics;
+}
+
+// Adds the other partitions of `topics`, and of the topics that have an offset.
+void add_uncommitted(const Catalog& catalog, std::set<std::string> topics,
                      std::vector<CommittedOffset>& offsets) {
-  if (group.protocol_type != "consumer") return;
   std::set<TopicPartition> known;
-  for (const CommittedOffset& one : offsets) known.insert(one.partition);
-  for (const MemberDescription& member : group.members) {
-    const auto assigned = decode_assignment(member.assignment);
-    if (!assigned) continue;
-    for (const TopicPartition& id : *assigned) {
-      // A client writes the assignment, so it can name anything.
-      const TopicPtr topic = catalog.topic(id.topic);
-      const bool exists =
-          topic && id.partition >= 0 && id.partition < std::ssize(topic->partitions);
-      if (exists && known.insert(id).second) offsets.push_back({id});
-    }
+  for (const CommittedOffset& one : offsets) {
+    known.insert(one.partition);
+    topics.insert(one.partition.topic);
   }
+  for (const std::string& name : topics)
+    if (const TopicPtr topic = catalog.topic(name))
+      for (const TopicPartition& id : partitions_of(*topic))
+        if (!known.contains(id)) offsets.push_back({id});
   std::ranges::sort(offsets, {}, &CommittedOffset::partition);
 }
 
 void add_share_progress(Service& service, const std::string& name, FetchOffsetsResult committed,
                         Done<GroupPositions> done) {
-  service.send(DescribeShareGroup{name}, [all = std::move(committed), done = std::move(done)](
-                                             ShareGroupDescription group) mutable {
+  auto described = [&service, name, all = std::move(committed),
+                    done = std::move(done)](ShareGroupDescription group) mutable {
     // It may have been deleted meanwhile.
     if (group.status.code != Errc::group_id_not_found) all.error = group.status.code;
-    done({std::move(all), std::move(group.progress)});
-  });
+    const Catalog& catalog = service.catalog();
+    std::set<std::string> topics = stored_queue_topics(catalog, name);
+    for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
+    add_uncommitted(catalog, std::move(topics), all.offsets);
+    done({std::move(all), std::move(group.progress),
+          group_settings(catalog, name).start == ListOffset::latest});
+  };
+  service.send(DescribeShareGroup{name}, std::move(described));
 }
 
 void fetch_group_positions(Service& service, const std::string& name, Done<GroupPositions> done) {
@@ -70,7 +85,7 @@ void fetch_group_positions(Service& service, const std::string& name, Done<Group
       if (group.protocol_type == "share")
         return add_share_progress(service, name, std::move(all), done);
       all.error = group.error;
-      add_uncommitted(service.catalog(), group, all.offsets);
+      add_uncommitted(service.catalog(), assigned_topics(group), all.offsets);
       done({std::move(all)});
     });
   };
@@ -78,6 +93,21 @@ void fetch_group_positions(Service& service, const std::string& name, Done<Group
 }
 
 }  // namespace
+
+ShareProgress share_progress_in(const std::vector<ShareProgress>& known,
+                                const PartitionDescription& partition, bool starts_at_end) {
+  const TopicPartition& id = partition.id;
+  const auto found = std::ranges::lower_bound(known, id, {}, &ShareProgress::partition);
+  ShareProgress progress = found != known.end() && found->partition == id
+                               ? *found
+                               : ShareProgress{id, 0, 0, 0, ShareJobs()};
+  const bool has_topic = std::ranges::binary_search(
+      known, id.topic, {},
+      [](const ShareProgress& one) -> const std::string& { return one.partition.topic; });
+  if (progress.start < 0 || !has_topic)
+    progress.start = progress.end = starts_at_end ? partition.high_watermark : 0;
+  return progress;
+}
 
 std::int64_t share_lag(const ShareProgress& progress, const PartitionDescription& partition) {
   return std::min(lag_from(progress.start, partition), progress.lag(partition.high_watermark));
@@ -104,7 +134,7 @@ void group_lags(Service& service, std::vector<std::string> groups,
         lags.push_back({group.committed.error});
         for (const CommittedOffset& one : group.committed.offsets)
           lags.back().items.push_back(
-              lag_of(one, group.shares, described[places.at(one.partition)]));
+              lag_of(one, group, described[places.at(one.partition)]));
       }
       done(std::move(lags));
     };

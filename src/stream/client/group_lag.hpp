@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "stream/api/service.hpp"
 
@@ -10,19 +11,23 @@ namespace varve::inline v0::stream {
 
 struct PartitionLag {
   TopicPartition partition{};
-  std::int64_t committed = -1;       // -1: a member has the partition, and has not committed yet
+  std::int64_t committed = -1;       // -1: none yet
   std::int64_t high_watermark = -1;  // -1: the partition is offline
   std::int64_t lag = 0;
   std::int64_t held_back = 0;  // the part of the lag that is behind an open transaction
 };
 
-// The retained records of a partition that a share group has not finished.
-VARVE_EXPORT std::int64_t share_lag(const ShareProgress& progress,
-                                    const PartitionDescription& partition);
+// A share group's progress in an online partition; before its first fetch, where it will begin.
+// `known` is sorted. A partition that was added to one of its topics is read from its first record.
+ShareProgress share_progress_in(const std::vector<ShareProgress>& known,
+                                const PartitionDescription& partition, bool starts_at_end);
 
-// For each partition in which the group has an offset or a member, in order. Without an offset, all
-// retained records count. A share group has its share_lag(). The listing's error is the
-// coordinator's.
+// The retained records of a partition that a share group has not finished.
+std::int64_t share_lag(const ShareProgress& progress, const PartitionDescription& partition);
+
+// For all partitions of the topics in which the group has an offset or a member, in order. Without
+// an offset, all retained records count. A share group has the topics and the lag of its queue. The
+// listing's error is the coordinator's.
 // `done` is called as by Service, which must live until then.
 VARVE_EXPORT void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done);
 // The same for several groups, in their order. Each partition is asked once.

@@ -16,19 +16,10 @@
 namespace varve::inline v0::stream {
 namespace {
 
-// A partition that was added to one of the group's topics is read from its first record.
 QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
                                        const PartitionDescription& log, bool starts_at_end) {
   if (!log.status.ok()) return {log.id, log.status};
-  const auto found = std::ranges::lower_bound(known, log.id, {}, &ShareProgress::partition);
-  ShareProgress progress = found != known.end() && found->partition == log.id
-                               ? *found
-                               : ShareProgress{log.id, 0, 0, 0, ShareJobs()};
-  const bool has_topic = std::ranges::binary_search(
-      known, log.id.topic, {},
-      [](const ShareProgress& one) -> const std::string& { return one.partition.topic; });
-  if (progress.start < 0 || !has_topic)
-    progress.start = progress.end = starts_at_end ? log.high_watermark : 0;
+  const ShareProgress progress = share_progress_in(known, log, starts_at_end);
   return {log.id,
           {},
           std::max(progress.start, log.log_start_offset),

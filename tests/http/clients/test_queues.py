@@ -181,10 +181,29 @@ class Queues(QueueTest):
         self.varve("queue create NAME")
         self.assertIn(BACKOFF, self.varve("queue describe NAME"))
 
+    def test_resent_letters_stay_resent(self):
+        self.with_dead_letters("ab")
+        self.call("POST", self.queue + "/resend")
+        group = "/v1/groups/__resend." + self.name
+        self.refused(409, "group_in_use", "DELETE", group)
+        self.assertIn("delete the queue first", self.varve("group delete __resend.NAME", status=3))
+        self.assertEqual(self.jobs(), [2, 0, 0, 0])
+        self.call("DELETE", self.queue, status=204)
+        self.call("DELETE", group, status=204)
+
+    def test_the_lag_counts_partitions_that_no_worker_has_read(self):
+        self.varve("queue create NAME")
+        self.call("POST", f"/v1/topics/{self.name}/partitions", {"partitions": 2}, status=204)
+        self.call("POST", f"/v1/topics/{self.name}/records?partition=1", [{"value": "a"}] * 3)
+        self.assertEqual(self.jobs()[0], 3)
+        self.assertEqual(self.call("GET", "/v1/groups/" + self.name)["lag"], 3)
+        wait_until(lambda: json.loads(self.varve("group describe NAME --json"))["lag"] == 3,
+                   "the new partition on the command's node")
+
     def test_a_mistake_creates_nothing(self):
         for body in ({"config": {BACKOFF: -1}}, {"config": {"no": 1}}, {"topics": ["a b"]},
                      {"config": {LETTERS: self.name}}, {"topics": []}, {"start": "soon"},
-                     {"time": 1}, {"name": "__resend.a"}, {"name": ""}):
+                     {"time": 1}, {"name": "__resend.a"}, {"name": ""}, {"name": ".."}):
             self.call("POST", "/v1/queues", {"name": self.name, **body}, status=400)
         self.call("GET", "/v1/topics/" + self.name, status=404)
         self.assertIn("no queue", self.varve("queue alter NAME --backoff 1s", status=3))
