@@ -99,7 +99,11 @@ std::int64_t Fields::required_integer(const char* name, std::int64_t min, std::i
 
 std::int64_t Fields::required_time(const char* name) const {
   const InputJson* const given = find(name);
-  if (given == nullptr || !given->is_string()) return required_integer(name, 0, INT64_MAX);
+  if (given == nullptr || !given->is_string()) {
+    const auto time = json_form::time_of_number(required_integer(name, 0, INT64_MAX));
+    if (!time) throw invalid_field(path_of(name), time.error().context());
+    return time->time_since_epoch().count();
+  }
   if (const auto parsed = json_form::parse_rfc3339(given->get<std::string>()))
     return parsed->time_since_epoch().count();
   throw invalid_field(path_of(name),

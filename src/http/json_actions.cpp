@@ -139,8 +139,11 @@ json_form::JsonRecord record_of_message(const Fields& fields, const std::string&
   json_form::JsonRecord record;
   record.value = fields.required_text("message");
   record.key = fields.text("key");
-  if (const auto time = fields.integer("timestamp", 0, INT64_MAX))
-    record.timestamp = Timestamp(stream::Millis(*time));
+  if (const auto number = fields.integer("timestamp", 0, INT64_MAX)) {
+    const auto time = json_form::time_of_number(*number);
+    if (!time) throw invalid_field("timestamp", time.error().context());
+    record.timestamp = *time;
+  }
   if (auto level = fields.text("level")) record.headers.push_back({"level", std::move(level)});
   if (metadata != "null") record.headers.push_back({"metadata", metadata});
   return record;

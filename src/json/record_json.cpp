@@ -275,7 +275,8 @@ Result<void> read_json_partition(JsonRecord& record, std::string_view json) {
   return {};
 }
 
-Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json) {
+// `was_read`: the record is an export, which has a number for a time that RFC 3339 lacks.
+Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json, bool was_read) {
   if (json.is_null()) return {};
   if (json.is_string() && json.get_ref<const std::string&>().size() <= 64) {
     // SQL databases write a space for the T, and strftime writes a zone without a colon.
@@ -288,6 +289,11 @@ Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json) {
   } else if (json.is_number_integer() &&
              (!json.is_number_unsigned() || json.get<std::uint64_t>() <= INT64_MAX)) {
     record.timestamp = Timestamp(chrono::milliseconds(json.get<std::int64_t>()));
+    if (was_read && !format_rfc3339(*record.timestamp)) return {};
+    if (const auto time = time_of_number(json.get<std::int64_t>()); !time)
+      return malformed(fmt::format(R"("timestamp" {}, or RFC 3339 such as "2024-02-29T12:30:00Z")",
+                                   time.error().context()),
+                       "timestamp");
   }
   if (record.timestamp) return {};
   return malformed(R"("timestamp" must be RFC 3339, such as "2024-02-29T12:30:00Z", )"
@@ -299,6 +305,7 @@ Result<void> read_json_fields(JsonRecord& record, std::string_view object, DataF
   bool has_value = false;
   bool was_read = false;
   std::string_view partition = "null";
+  std::optional<std::string_view> timestamp;
   for (JsonItems fields(object); const auto field = fields.next();) {
     const auto& [name, json] = *field;
     Result<void> read;
@@ -310,7 +317,7 @@ Result<void> read_json_fields(JsonRecord& record, std::string_view object, DataF
     } else if (name == "headers") {
       read = read_json_headers(record, json, format);
     } else if (name == "timestamp") {
-      read = read_json_timestamp(record, ParsedJson::parse(json, nullptr, false));
+      timestamp = json;
     } else if (name == "partition") {
       partition = json;
     } else if (name == "offset" || name == "epoch") {
@@ -321,6 +328,10 @@ Result<void> read_json_fields(JsonRecord& record, std::string_view object, DataF
           ShapeCheck::shortened(name)));
     }
     if (!read) return read;
+  }
+  if (timestamp) {
+    const ParsedJson time = ParsedJson::parse(*timestamp, nullptr, false);
+    if (auto read = read_json_timestamp(record, time, was_read); !read) return read;
   }
   if (!has_value)
     return malformed(R"(the field "value" is missing; use "value": null for a tombstone)");
@@ -358,6 +369,18 @@ Result<Timestamp> parse_rfc3339(std::string_view text) {
   if (clock->tod.seconds().count() == 60 && !starts_a_month(time))
     return bad("has a 61st second in a minute without one");
   return Timestamp(time + *fraction);
+}
+
+Result<Timestamp> time_of_number(std::int64_t milliseconds) {
+  const auto is_below = [=](std::int64_t limit) {
+    return -limit < milliseconds && milliseconds < limit;
+  };
+  // A small number is no recent time in any unit, so it is taken as it is.
+  if (is_below(10'000'000) || (is_below(10'000'000'000'000) && !is_below(100'000'000'000)))
+    return Timestamp(chrono::milliseconds(milliseconds));
+  return malformed(
+      fmt::format("is {}, which may be in {}; give milliseconds since 1970", milliseconds,
+                  is_below(100'000'000'000) ? "seconds" : "microseconds or nanoseconds"));
 }
 
 std::optional<std::string> format_rfc3339(Timestamp time) {

@@ -30,6 +30,10 @@ Result<Timestamp> parse_rfc3339(std::string_view text);
 // "2024-02-29T11:30:00.250Z"; nullopt outside the years 0 to 9999.
 std::optional<std::string> format_rfc3339(Timestamp time);
 
+// A number of milliseconds since 1970. Fails with Errc::invalid_argument if its size suggests
+// another unit: it must have 12 or 13 digits, or at most 7. The context follows a field's name.
+Result<Timestamp> time_of_number(std::int64_t milliseconds);
+
 // A string, or {"base64": "..."} for bytes that are not valid UTF-8; null for nullopt.
 Json json_of(Bytes bytes);
 Json json_of(std::string_view text);
@@ -88,6 +92,7 @@ enum class DataFormat : std::uint8_t {
 // "timestamp" and "partition" are optional; "headers" may also be an object that maps names to
 // values. "offset", "epoch" and "topic" are ignored. So is "partition" beside "offset" or "epoch",
 // where it says where the record was read. Any other field, and any repeated one, is an error.
+// A numeric "timestamp" must pass time_of_number(), unless json_of() has printed the record.
 //
 // Fails with Errc::batch_too_large beyond the size limits, otherwise with Errc::invalid_argument.
 // Memory use is bounded by the limits.

@@ -29,7 +29,7 @@ TEST_CASE("cli: any record survives JSON", "[cli][json]") {
     std::vector<varve::Header> storage;
     const std::string text = cli::json_of(record.view(storage)).dump();
     CAPTURE(text);
-    const cli::JsonRecord read = cli::parse_record_json(text).value();
+    const cli::JsonRecord read = cli::parse_record_json(R"({"offset":0,)" + text.substr(1)).value();
     REQUIRE((read.key == record.key && read.value == record.value));
     REQUIRE((read.timestamp == record.timestamp));
     REQUIRE(cli::json_of(read.view(storage)).dump() == text);
@@ -47,6 +47,11 @@ TEST_CASE("cli: a JSON record may be written by hand", "[cli][json]") {
   const auto dated =
       cli::parse_record_json(R"({"value":"","timestamp":"1970-01-01 01:00:00+0100"})");
   CHECK((dated.value().timestamp == varve::Timestamp()));
+  for (const std::int64_t number : std::vector<std::int64_t>{-1, 0, 123, 1'709'209'800'000}) {
+    const auto read =
+        cli::parse_record_json(R"({"value":"","timestamp":)" + std::to_string(number) + "}");
+    CHECK(read.value().timestamp.value().time_since_epoch().count() == number);
+  }
 }
 
 TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][json]") {
@@ -59,6 +64,11 @@ TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][jso
       {R"({"value": {"base64": "a=b="}})", "invalid base64"},
       {R"({"value": "a", "value": "b"})", "occurs twice"},
       {R"({"value": "a", "timestamp": "2024-02-29T10:00:00"})", "RFC 3339"},
+      {R"({"value": "a", "timestamp": 1709209800})", "may be in seconds"},
+      {R"({"value": "a", "timestamp": -1709209800})", "may be in seconds"},
+      {R"({"value": "a", "timestamp": 1709209800, "offset": 7})", "may be in seconds"},
+      {R"({"value": "a", "timestamp": 1709209800000000})", "may be in microseconds"},
+      {R"({"value": "a", "timestamp": 1709209800000000000})", "or nanoseconds"},
       {R"({"value": "a", "timestamp": 1.5})", "RFC 3339"},
       {R"({"value": "a", "timestamp": 9223372036854775808})", "RFC 3339"},
       {R"({"value": "a", "headers": [{"name": "a", "val": "b"}]})", "\"headers\" must be"},
