@@ -34,6 +34,13 @@ bool is_wide_text(const WideEncoding& wide, std::string_view input) {
   return has_evidence;
 }
 
+// Files that were joined have a byte order mark at the start of any line.
+std::string_view without_windows_marks(std::string_view line) {
+  if (line.starts_with(byte_order_mark)) line.remove_prefix(byte_order_mark.size());
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return line;
+}
+
 // Why a key is probably not the one that the user means; empty if it looks right.
 std::string_view key_oddity(std::string_view key) {
   if (key.empty()) return "is empty";
@@ -91,15 +98,23 @@ Result<void> RecordInput::check_encoding() const {
 Result<std::optional<InputRecord>> RecordInput::next_line() {
   const std::size_t end = rest().find('\n', scanned_);
   const std::string_view line = rest().substr(0, end);
+  const std::string_view text = format_.raw ? line : without_windows_marks(line);
   // A line that a signal or an error cut short is never returned.
-  if (end == std::string_view::npos && (!ended_ || line.empty())) {
+  if (end == std::string_view::npos && (!ended_ || text.empty())) {
     scanned_ = line.size();
     const std::size_t not_stored = format_.key_separator.size() + byte_order_mark.size() + 1;
     if (line.size() > limits_.record_bytes + not_stored) return too_large();
     return std::optional<InputRecord>();
   }
-  const InputRecord input{format_.key_separator.empty() ? whole_line(line) : split_key(line), line_,
-                          line.size()};
+  if (!format_.raw && line_ == 1 && end == std::string_view::npos &&
+      text.find('\r') != std::string_view::npos)
+    return error_here(
+        Errc::invalid_argument,
+        "the lines of the input end with CR alone; convert it with tr '\\r' '\\n', or "
+        "store it as one record with --raw");
+  const InputRecord input{
+      format_.key_separator.empty() ? Record{.value = bytes(text)} : split_key(text), line_,
+      line.size()};
   if (input.record.key.value_or(Bytes{}).size() + input.record.value.value_or(Bytes{}).size() >
       limits_.record_bytes)
     return too_large();
@@ -109,26 +124,7 @@ Result<std::optional<InputRecord>> RecordInput::next_line() {
   return std::optional(input);
 }
 
-Record RecordInput::whole_line(std::string_view line) {
-  if (format_.warns_of_windows_text && line.starts_with(byte_order_mark))
-    warn_once(warned_byte_order_mark_,
-              "the byte order mark is stored as part of the value; save the input without it, or "
-              "add --raw");
-  if (format_.warns_of_windows_text && line.ends_with('\r'))
-    warn_once(warned_carriage_return_,
-              "the CR of CRLF is stored as part of the value; remove it with tr -d '\\r', or add "
-              "--raw");
-  return {.value = bytes(line)};
-}
-
 Record RecordInput::split_key(std::string_view line) {
-  if (!format_.raw) {
-    if (line.starts_with(byte_order_mark)) line.remove_prefix(byte_order_mark.size());
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.find('\r') != std::string_view::npos)
-      warn_once(warned_carriage_return_,
-                "a CR without LF does not end a line; to split there, use tr '\\r' '\\n'");
-  }
   const std::size_t at = line.find(format_.key_separator);
   if (at == std::string_view::npos) {
     warn_once(warned_no_key_, "the --key-separator does not occur, so the record has no key");

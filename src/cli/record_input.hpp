@@ -24,7 +24,6 @@ struct InputFormat {
   bool raw = false;
   bool json = false;
   std::optional<std::size_t> max_record_bytes{};
-  bool warns_of_windows_text = false;  // whose marks are stored in values without keys
 
   std::size_t record_limit() const { return max_record_bytes.value_or(max_record_bytes_default); }
 };
@@ -66,7 +65,6 @@ class RecordInput {
   Result<void> check_encoding() const;
   Result<std::optional<InputRecord>> next_line();
   Result<std::optional<InputRecord>> next_json();
-  Record whole_line(std::string_view line);
   Record split_key(std::string_view line);
   bool skip_to_json_record();
   std::optional<std::size_t> find_json_end();
@@ -88,8 +86,6 @@ class RecordInput {
   std::deque<Parsed> parsed_;
   bool warned_no_key_ = false;
   bool warned_odd_key_ = false;
-  bool warned_carriage_return_ = false;
-  bool warned_byte_order_mark_ = false;
 };
 
 }  // namespace varve::cli

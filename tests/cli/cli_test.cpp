@@ -99,7 +99,7 @@ TEST_CASE("cli: lines that were appended are read back", "[cli]") {
   const Outcome read = run_varve({"read", dir.path()});
   CHECK(read.exit == ok);
   CHECK(read.err.empty());
-  CHECK(read.out == std::string("one\n\nthree\r\nf\0ur\nlast\n", 22));
+  CHECK(read.out == std::string("one\n\nthree\nf\0ur\nlast\n", 21));
   CHECK(run_varve({"append", dir.path()}).out.empty());
 }
 

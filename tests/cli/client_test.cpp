@@ -15,7 +15,7 @@ using nlohmann::json;
 
 TEST_CASE("cli: topics are created, described, altered and deleted", "[cli][client]") {
   const Served broker;
-  broker.out({"topic", "create", "orders", "--partitions", "2", "--retention", "3600", "--config",
+  broker.out({"topic", "create", "orders", "--partitions", "2", "--retention", "1h", "--config",
               "segment.bytes=1MiB"});
   CHECK_THAT(broker.refusal({"topic", "create", "orders"}), Contains("--if-not-exists"));
   CHECK(broker.objects({"topic", "create", "orders", "--if-not-exists"})[0]["created"] == false);
@@ -76,14 +76,12 @@ TEST_CASE("cli: records pass through a topic unchanged", "[cli][client]") {
   CHECK(middle[0]["offset"] == 1);
 }
 
-TEST_CASE("cli: produce warns of the marks of Windows text that it stores", "[cli][client]") {
+TEST_CASE("cli: produce keeps the marks of Windows text only with --raw", "[cli][client]") {
   const Served broker;
   const std::string input = "\xEF\xBB\xBFone\r\ntwo\r\n";
-  const Outcome produced = broker.run({"produce", "t"}, input);
-  CHECK(lines_of(produced.err).size() == 2);
-  CHECK_THAT(produced.err, Contains("byte order mark") && Contains("CRLF"));
+  CHECK(broker.run({"produce", "t"}, input).err.empty());
   broker.out({"produce", "t", "--raw"}, input);
-  CHECK(broker.out({"consume", "t"}) == input + input);
+  CHECK(broker.out({"consume", "t"}) == "one\ntwo\n" + input);
 }
 
 TEST_CASE("cli: consume takes the positions of read", "[cli][client]") {

@@ -50,7 +50,7 @@ TEST_CASE("cli: flags take units, any case and relative positions", "[cli]") {
   CHECK(run_varve({"compact", log, "--dry-run", "--delete-retention", "1h"}).exit == ok);
   CHECK(run_varve({"read", log, "--from", "-10"}).out == numbered_lines(11, 20));
   CHECK(run_varve({"read", log, "--from", "-100", "--until", "-18"}).out == "1\n2\n");
-  CHECK(run_varve({"read", log, "--from", "@2020-12-25 10:00"}).out == all);
+  CHECK(run_varve({"read", log, "--from", "@2020-12-25 10:00 UTC"}).out == all);
   CHECK(run_varve({"read", log, "--from", "-1d", "-f", "--until", "end"}).out == all);
   CHECK(run_varve({"trim", log, "--before", "-2"}).exit == ok);
   CHECK(run_varve({"read", log}).out == "19\n20\n");
@@ -61,6 +61,19 @@ TEST_CASE("cli: a usage error names the flag and the help", "[cli]") {
              Contains("--max: 'lots'") && Contains("'varve read --help'"));
   CHECK_THAT(run_varve({"read", "--folow"}).err, Contains("unknown flag '--folow'"));
   CHECK_THAT(run_varve({"raed", "log"}).err, Contains("unknown command 'raed'"));
+}
+
+TEST_CASE("cli: a Windows text file gives the records of a clean one", "[cli][input]") {
+  const LogDir dir;
+  const std::string mark = "\xEF\xBB\xBF";
+  const std::string input = mark + "one\r\n\r\n" + mark + "t\rwo\r\n";
+  CHECK(run_varve({"append", dir.path()}, mark).out.empty());
+  const Outcome old_mac = run_varve({"append", dir.path()}, "one\rtwo\r");
+  check_complaint(old_mac, error);
+  CHECK_THAT(old_mac.err, Contains("CR alone"));
+  CHECK(run_varve({"append", dir.path()}, input).err.empty());
+  run_varve({"append", dir.path(), "--raw"}, input);
+  CHECK(run_varve({"read", dir.path()}).out == "one\n\nt\rwo\n" + input);
 }
 
 TEST_CASE("cli: keyed input may come from Windows", "[cli][input]") {
@@ -78,7 +91,7 @@ TEST_CASE("cli: keyed input may come from Windows", "[cli][input]") {
 
 TEST_CASE("cli: a key that is probably wrong gets one warning", "[cli][input]") {
   const LogDir dir;
-  for (const std::string line : {"k,v\n", "k = v\n", "\"k\"=v\n", "k=v\rl=w\n", "\xE9=v\n"}) {
+  for (const std::string line : {"k,v\n", "k = v\n", "\"k\"=v\n", "\xE9=v\n"}) {
     const Outcome append =
         run_varve({"append", dir.path(), "--key-separator", "="}, ("a=b\n" + line).append(line));
     check_complaint(append, ok);

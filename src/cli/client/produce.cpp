@@ -18,7 +18,7 @@ namespace {
 
 struct ProduceRequest {
   std::string topic{};
-  InputFormat input{.warns_of_windows_text = true};
+  InputFormat input{};
   std::optional<std::int32_t> partition{};
   Ack ack = Ack::disk;
   std::map<std::string, std::string> compression{};
