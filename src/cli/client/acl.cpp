@@ -113,7 +113,7 @@ bool print_acl_warnings(const auto& outcomes) {
 }
 
 // With several types of resource, an operation goes to those that have it. Whatever else can never
-// match is left out with a warning, and is an error if nothing remains.
+// match is an error.
 Result<void> keep_matchable(std::vector<Acl>& acls) {
   std::set<Operation> used_operations;
   std::set<ResourceType> used_types;
@@ -126,15 +126,7 @@ Result<void> keep_matchable(std::vector<Acl>& acls) {
     return !auth::has_usable_operation(acl) && used_operations.contains(acl.operation) &&
            used_types.contains(acl.resource_type);
   });
-  const auto is_unmatchable = [](const Acl& acl) { return !auth::why_unmatchable(acl).empty(); };
-  if (std::ranges::all_of(acls, is_unmatchable)) return auth::validate(acls.front());
-  for (const Acl& acl : acls) {
-    if (!is_unmatchable(acl)) continue;
-    complain(fmt::format("warning: the ACL to {} {} is not created, because it can never match: {}",
-                         auth::acl_name(acl.permission), auth::acl_name(acl.operation),
-                         auth::why_unmatchable(acl)));
-  }
-  std::erase_if(acls, is_unmatchable);
+  for (const Acl& acl : acls) VARVE_CLI_TRY(auth::validate(acl));
   return {};
 }
 

@@ -37,16 +37,14 @@ class AclMistakes(unittest.TestCase):
         events = wait_until(lambda: self.server.events("security_warning"), "the warning")
         self.assertIn("'User:Bob'", events[0]["advice"])
 
-    def test_the_command_creates_what_can_match_and_warns_of_the_rest(self):
+    def test_the_command_creates_nothing_if_one_can_never_match(self):
         self.check("create --operation idempotent-write --topic t", 2, 0, "has no operation")
         self.check("create --operation read --topic a,b", 2, 0, "each name separately")
-        self.check("list", 0, 0)
-        self.check("create --operation write,idempotent-write --topic o", 0, 1,
-                   "warning: .*allow idempotent-write is not created")
+        self.check("create --operation write,idempotent-write --topic o", 2, 0, "has no operation")
         create = "create --deny --topic t --operation "
-        self.check(create + "read --topic a,b", 0, 1, "warning: .*each name separately")
-        self.check(create + "write --group g", 0, 1, "warning: .*a group has no operation 'write'")
-        self.check("list", 0, 3)
+        self.check(create + "read --topic a,b", 2, 0, "each name separately")
+        self.check(create + "write --group g", 2, 0, "a group has no operation 'write'")
+        self.check("list", 0, 0)
         self.check(create + "read,write --group g", 0, 3)
         self.check(create + "read --group a,b", 0, 2, "warning: .*named exactly 'a,b'")
 
