@@ -83,17 +83,20 @@ Exit print_help(const std::string& help) {
   return output.finish(Exit::ok);
 }
 
-// CLI11 reads a word such as "[ -e a,b ]" as a list. After "--" it gets this prefix instead, which no
-// word of a command line can have.
+// CLI11 takes a word for a flag, a command or, as "[ -e a,b ]", a list. This prefix, which no word of
+// a command line can have, makes it a plain argument.
 constexpr char verbatim_mark = '\0';
 
-// In reverse order, as CLI11 takes them.
-std::vector<std::string> words_to_parse(int argc, const char* const* argv) {
-  std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
-  for (auto word = std::find(words.begin(), words.end(), "--"); word != words.end(); ++word)
-    if (word->starts_with('[')) word->insert(0, 1, verbatim_mark);
-  std::reverse(words.begin(), words.end());
-  return words;
+// Whether the value of the flag `word`, such as "--max" or "-fb", is the next word.
+bool takes_next_word(const CLI::App& app, const std::string& word) {
+  const auto has_value = [&app](const std::string& name) {
+    const CLI::Option* const option = app.get_option_no_throw(name);
+    return option != nullptr && option->get_expected_max() > 0;
+  };
+  if (word.starts_with("--")) return has_value(word);
+  for (std::size_t i = 1; i < word.size(); ++i)
+    if (has_value({'-', word[i]})) return i + 1 == word.size();
+  return false;
 }
 
 template <class Target>
@@ -161,6 +164,16 @@ Flag Command::argument(const std::string& name, Setter set, const std::string& h
   return option(name, "", std::move(set), help).required();
 }
 
+void Command::command_argument(const std::string& name, std::vector<std::string>& words,
+                               const std::string& help) {
+  const auto add = [&words](const std::string& word) -> Result<void> {
+    words.push_back(word);
+    return {};
+  };
+  argument(name, add, help).repeatable();
+  has_command_argument_ = true;
+}
+
 Flag Command::flag(const std::string& names, bool& target, const std::string& help) {
   return Flag(app_->add_flag(names, target, help));
 }
@@ -196,16 +209,6 @@ void Command::before_run(std::function<Result<void>()> step) {
   before_run_.push_back(std::move(step));
 }
 
-std::vector<std::string> Command::flags_after(Flag argument) const {
-  const std::vector<CLI::Option*>& order = app_->parse_order();
-  std::vector<std::string> names;
-  for (auto next = std::ranges::find(order, argument.option_); next != order.end(); ++next)
-    if (const std::string name = (*next)->get_name();
-        (*next)->nonpositional() && std::ranges::count(names, name) == 0)
-      names.push_back(name);
-  return names;
-}
-
 CommandInfo Command::describe() const {
   CommandInfo info{.name = app_->get_name(),
                    .path = path_,
@@ -229,6 +232,38 @@ CommandInfo Command::describe() const {
   return info;
 }
 
+// The index of the first word of a command_argument(), or the number of words. This command's words
+// begin at `at`.
+std::size_t Command::start_of_command(const std::vector<std::string>& words, std::size_t at) const {
+  for (const auto& below : commands_)
+    if (at < words.size() && below->app_->get_name() == words[at])
+      return below->start_of_command(words, at + 1);
+  if (!has_command_argument_) return words.size();
+  std::size_t arguments = describe().arguments.size();
+  for (bool has_flags = true; at < words.size(); ++at) {
+    if (has_flags && words[at] == "--")
+      has_flags = false;
+    else if (has_flags && words[at].size() > 1 && words[at].starts_with('-'))
+      at += takes_next_word(*app_, words[at]) ? 1u : 0u;
+    else if (--arguments == 0)
+      return at;
+  }
+  return words.size();
+}
+
+// In reverse order, as CLI11 takes them.
+std::vector<std::string> Command::words_to_parse(std::vector<std::string> words) const {
+  const std::size_t command = start_of_command(words, 0);
+  bool has_flags = true;
+  for (std::size_t at = 0; at < words.size(); ++at) {
+    has_flags = has_flags && words[at] != "--";
+    if (at >= command || (!has_flags && words[at].starts_with('[')))
+      words[at].insert(0, 1, verbatim_mark);
+  }
+  std::reverse(words.begin(), words.end());
+  return words;
+}
+
 const Command& Command::chosen() const {
   for (const auto& command : commands_)
     if (command->app_->parsed()) return command->chosen();
@@ -250,7 +285,7 @@ std::string Command::usage_error(int code, const std::string& what) const {
 
 Exit Command::run(int argc, const char* const* argv) {
   try {
-    app_->parse(words_to_parse(argc, argv));
+    app_->parse(words_to_parse({argv + std::min(argc, 1), argv + argc}));
   } catch (const CLI::CallForVersion& version) {
     return print_help(version.what());
   } catch (const CLI::Success&) {

@@ -62,8 +62,6 @@ class Flag {
   Flag variable(const std::string& name) const;
 
  private:
-  friend class Command;
-
   CLI::Option* option_;
 };
 
@@ -99,6 +97,10 @@ class Command {
   Flag argument(const std::string& name, std::string& target, const std::string& help);
   Flag argument(const std::string& name, std::filesystem::path& target, const std::string& help);
   Flag argument(const std::string& name, Setter set, const std::string& help);
+
+  // The last argument: a command to run. Every word from its first on belongs to it, unchanged.
+  void command_argument(const std::string& name, std::vector<std::string>& words,
+                        const std::string& help);
 
   // A flag without a value. `names` is "--json" or "-f,--follow".
   Flag flag(const std::string& names, bool& target, const std::string& help);
@@ -138,12 +140,9 @@ class Command {
   // What the command does after all its flags were parsed.
   void on_run(std::function<Exit()> run);
 
-  // Adds a step that runs before that, once the whole command line is valid. A setter may call it.
+  // Adds a step that runs before that, once the whole command line is valid.
   // An error of the step ends the command with Exit::usage.
   void before_run(std::function<Result<void>()> step);
-
-  // For a command that runs: the flags that its command line has after the first word of `argument`.
-  std::vector<std::string> flags_after(Flag argument) const;
 
   // Everything that was declared, without hidden flags.
   CommandInfo describe() const;
@@ -154,6 +153,8 @@ class Command {
  private:
   Command(CLI::App* app, std::string path);
 
+  std::vector<std::string> words_to_parse(std::vector<std::string> words) const;
+  std::size_t start_of_command(const std::vector<std::string>& words, std::size_t at) const;
   const Command& chosen() const;
   std::string usage_error(int code, const std::string& what) const;
 
@@ -161,6 +162,7 @@ class Command {
   CLI::App* app_;
   std::string path_;  // "varve topic create"
   std::string synopsis_;
+  bool has_command_argument_ = false;
   std::vector<std::unique_ptr<Command>> commands_;
   std::vector<std::shared_ptr<void>> states_;
   std::vector<std::function<Result<void>()>> before_run_;

@@ -1,12 +1,12 @@
 #include "common_flags.hpp"
 
+#include <array>
 #include <chrono>
 #include <ctime>
 
 #include <fmt/format.h>
 
 #include "codecs.hpp"
-#include "record_json.hpp"
 
 namespace varve::cli {
 namespace {
@@ -15,11 +15,18 @@ Timestamp wall_clock_time() {
   return std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
 }
 
-bool local_zone_is_utc(Timestamp time) {
+// `time` is `text`, which has no zone, read as UTC.
+Result<Place> unless_local_time_differs(std::string_view text, Timestamp time) {
   const std::time_t seconds =
       std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
   std::tm local{};
-  return ::localtime_r(&seconds, &local) == nullptr || local.tm_gmtoff == 0;
+  if (::localtime_r(&seconds, &local) == nullptr || local.tm_gmtoff == 0) return Place(time);
+  std::array<char, 8> zone{};
+  std::strftime(zone.data(), zone.size(), "%z", &local);
+  return bad_value(
+      text, fmt::format("has no time zone, and this machine is not in UTC; write a date with "
+                        "{} after it for local time, or with UTC",
+                        zone.data()));
 }
 
 }  // namespace
@@ -36,9 +43,10 @@ void add_input_format(Command& command, InputFormat& format) {
   const Flag separator =
       command.option("--key-separator", "SEP", format.key_separator, parse_separator,
                      "Split each line into key and value at the first SEP; '\\t' is a tab. A line "
-                     "without SEP has no key. Byte order marks and the CR of CRLF are removed");
-  const Flag raw = command.flag(
-      "--raw", format.raw, "Keep every byte of a line, also of UTF-16, and do not warn about it");
+                     "without SEP has no key");
+  const Flag raw = command.flag("--raw", format.raw,
+                                "Keep every byte of a line, such as the CR of CRLF, a byte order "
+                                "mark or UTF-16, and do not warn about keys");
   command
       .flag("--json", format.json,
             "Read records in the form that 'varve read --json' prints, with key, value, headers "
@@ -59,22 +67,23 @@ std::pair<Flag, Flag> add_output_format(Command& command, OutputFormat& format) 
   return {json, keys.excludes(json)};
 }
 
-Readings current_place_readings(std::string_view text) {
-  return place_readings(text, wall_clock_time());
+Result<Place> read_place(std::string_view text) {
+  const Result<ParsedPlace> parsed = parse_place(text, wall_clock_time());
+  if (!parsed) return parsed.error();
+  if (!parsed->assumed_utc || parsed->is_date) return parsed->place;
+  return unless_local_time_differs(text, std::get<Timestamp>(parsed->place));
 }
 
-Result<Place> read_place(std::string_view text) {
-  const Readings readings = current_place_readings(text);
-  if (!readings.conventional) complain("warning: " + readings.explain(text));
-  const Result<ParsedPlace> parsed = parse_place(readings.preferred(text), wall_clock_time());
+Result<Place> read_place_to_delete(std::string_view text) {
+  const Result<ParsedPlace> parsed = parse_place(text, wall_clock_time());
   if (!parsed) return parsed.error();
-  if (const auto* time = std::get_if<Timestamp>(&parsed->place);
-      time != nullptr && parsed->assumed_utc && !local_zone_is_utc(*time))
-    complain(
-        fmt::format("warning: '{}' has no time zone and is read as {}; for local time, give "
-                    "a time with an offset such as +01:00",
-                    text, format_rfc3339(*time).value_or("UTC")));
-  return parsed->place;
+  if (const auto* last = std::get_if<Last>(&parsed->place); last && normalized(text).ends_with('m'))
+    return bad_value(
+        text, fmt::format("is ambiguous; write -{} for the last records, or the unit as mo for "
+                          "months or min for minutes",
+                          last->records));
+  if (!parsed->assumed_utc) return parsed->place;
+  return unless_local_time_differs(text, std::get<Timestamp>(parsed->place));
 }
 
 void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {

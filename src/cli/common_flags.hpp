@@ -6,7 +6,6 @@
 
 #include "command_line.hpp"
 #include "parse.hpp"
-#include "readings.hpp"
 #include "record_input.hpp"
 #include "record_output.hpp"
 #include "varve/cipher.hpp"
@@ -22,12 +21,11 @@ void add_input_format(Command& command, InputFormat& format);
 // --json and --keys.
 std::pair<Flag, Flag> add_output_format(Command& command, OutputFormat& format);
 
-// place_readings() at the current time.
-Readings current_place_readings(std::string_view text);
-
-// parse_place() of the first reading at the current time. Warns if that reading is not
-// conventional, or if it assumed UTC and the local zone is another.
+// parse_place() at the current time. Unless the local zone is UTC, a time of day needs its zone.
 Result<Place> read_place(std::string_view text);
+
+// The same for a command that deletes. A date needs its zone too, and "-1M" is refused.
+Result<Place> read_place_to_delete(std::string_view text);
 
 void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher);
 

@@ -22,7 +22,7 @@ Result<std::uint32_t> parse_segment_bytes(std::string_view text) {
 }
 
 Result<Place> read_trim_place(std::string_view text) {
-  Result<Place> place = read_place(text);
+  Result<Place> place = read_place_to_delete(text);
   if (place && (std::holds_alternative<Start>(*place) || std::holds_alternative<End>(*place)))
     return bad_value(text, "is not accepted here; give an offset, -N or a time");
   return place;
@@ -69,7 +69,7 @@ void add_read(Command& varve) {
   add_output_format(command, read.output);
   command.footer(
       "POSITION is an offset, start, end, -N for the last N records, or a time such as "
-      "'2024-02-29 12:30' (UTC) or '2h ago'. A time means the first record at or after it.\n\n"
+      "'2024-02-29 12:30 UTC' or '2h ago'. A time means the first record at or after it.\n\n"
       "A terminal shows control characters as text. Pipes and files get the exact bytes.");
   add_key_file(command, read.cipher);
   command.on_run([&read] { return run(read); });
@@ -113,9 +113,7 @@ void add_trim(Command& varve) {
   auto& trim = command.state<TrimCommand>();
   add_directory(command, trim.directory);
   const Flag before =
-      command.option("--before", "POSITION",
-                     clarified(command, "--before", current_place_readings,
-                               Command::parse_into(trim.before, read_trim_place)),
+      command.option("--before", "POSITION", trim.before, read_trim_place,
                      "Delete the records before this offset or time; -N keeps the last N records");
   command
       .option("--keep-bytes", "SIZE", trim.keep_bytes, size_between(1, UINT64_MAX),
@@ -142,11 +140,9 @@ void add_compact(Command& varve) {
                "Seal the active segment first. Without this, only sealed segments are compacted");
   command.option("--key-map-bytes", "SIZE", compact.key_map_bytes, size_between(1, UINT64_MAX),
                  "Memory for keys; with less, compaction takes more passes (default: 64MiB)");
-  const auto set_retention = Command::parse_into(
-      compact.delete_retention, duration_between({}, std::chrono::seconds(1'000'000'000)));
   command.option(
-      "--delete-retention", "DURATION",
-      clarified(command, "--delete-retention", retention_readings, set_retention),
+      "--delete-retention", "DURATION", compact.delete_retention,
+      duration_between({}, std::chrono::seconds(1'000'000'000), /*bare_unit=*/{}),
       "How long to keep a tombstone (a key without a value) after the first compaction that sees "
       "it (default: 1d)");
   command.option("--join", "SIZE", compact.join_bytes, parse_segment_bytes,

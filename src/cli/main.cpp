@@ -16,9 +16,8 @@ constexpr const char* footer = R"(Run 'varve COMMAND --help' for the flags of a 
 
 Values:
   SIZE      4096, 64MiB, 1.5g. K, M, G and KiB, MiB, GiB are powers of 1024; KB, MB, GB of 1000.
-  DURATION  500ms, 90s, 1h30m, 7d, 6mo (months of 30 days). A number without a unit is seconds.
-  TIME      2024-02-29T12:30:00Z, '2024-02-29 13:30 +0100', '2h ago', @1709209800. A time without
-            a zone is UTC.
+  DURATION  500ms, 90s, 1h30m, 7d, 6mo (months of 30 days). A timeout without a unit is seconds.
+  TIME      2024-02-29T12:30:00Z, '2024-02-29 13:30 +0100', '2h ago', @1709209800.
 
 A command that can delete prints its plan on standard error, and has --dry-run.
 

@@ -5,8 +5,12 @@
 #include <charconv>
 #include <cstddef>
 #include <initializer_list>
+#include <span>
+#include <vector>
 
 #include <fmt/format.h>
+
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::cli {
 namespace {
@@ -92,6 +96,23 @@ std::uint64_t duration_unit(std::string_view unit) {
   return is_one_of(unit, {"y", "year", "years"}) ? 31'536'000'000 : 0;
 }
 
+// Nobody adds minutes to years, or writes them before a longer unit.
+bool may_mean_months(std::span<const std::string_view> units, bool has_capital_m) {
+  const auto m = std::ranges::find(units, "m");
+  if (m == units.end()) return false;
+  if (units.size() == 1) return has_capital_m;
+  return (m != units.begin() && duration_unit(m[-1]) == duration_unit("y")) ||
+         (m + 1 != units.end() && duration_unit(m[1]) > duration_unit("m"));
+}
+
+Error not_a_duration(std::string_view text, bool is_number) {
+  const std::string why =
+      is_number
+          ? fmt::format("needs a unit; write {0}ms, {0}s, {0}min, {0}h or {0}d", normalized(text))
+          : "is not a duration such as 500ms, 90s, 1h30m, 7d or 6mo";
+  return detail::with_cause(bad_value(text, why), detail::Cause::unrecognized);
+}
+
 Result<std::uint64_t> parse_scaled(std::string_view text, std::uint64_t min, std::uint64_t max,
                                    std::uint64_t (*unit_of)(std::string_view),
                                    std::string_view expected) {
@@ -166,19 +187,21 @@ Result<std::chrono::milliseconds> parse_duration(std::string_view text,
   if (lower == "0") return std::chrono::milliseconds(0);
   std::string_view rest = lower;
   std::uint64_t total = 0;
-  for (bool first = true; first || !rest.empty(); first = false) {
+  std::vector<std::string_view> units;
+  while (units.empty() || !rest.empty()) {
     const std::optional<Decimal> number = take_decimal(rest);
-    const bool bare = first && rest.empty();
-    const std::uint64_t unit = bare
-                                   ? static_cast<std::uint64_t>(bare_unit.count())
-                                   : duration_unit(take_any_of(rest, "abcdefghijklmnopqrstuvwxyz"));
-    if (!number || unit == 0)
-      return bad_value(text, "is not a duration such as 500ms, 90s, 1h30m, 7d or 6mo");
+    const bool bare = units.empty() && rest.empty();
+    units.push_back(take_any_of(rest, "abcdefghijklmnopqrstuvwxyz"));
+    const std::uint64_t unit =
+        bare ? static_cast<std::uint64_t>(bare_unit.count()) : duration_unit(units.back());
+    if (!number || unit == 0) return not_a_duration(text, number && bare);
     const std::optional<std::uint64_t> part = number->times(unit);
     if (!part || *part > longest - total) return bad_value(text, "is longer than 1000 years");
     total += *part;
     take_any_of(rest, " ");
   }
+  if (may_mean_months(units, text.find('M') != std::string_view::npos))
+    return bad_value(text, "is ambiguous; write the unit as mo for months, or as min for minutes");
   return std::chrono::milliseconds(static_cast<std::int64_t>(total));
 }
 

@@ -1,5 +1,6 @@
-// Parsers for values as people type them. All ignore letter case and surrounding spaces. They are
-// pure functions that fail with Errc::invalid_argument and a context that quotes the text.
+// Parsers for values as people type them. All ignore surrounding spaces, and letter case
+// except in the unit "M". They are pure functions that fail with Errc::invalid_argument and a
+// context that quotes the text.
 #pragma once
 
 #include <chrono>
@@ -30,10 +31,15 @@ Result<std::uint64_t> parse_size(std::string_view text, std::uint64_t min = 0,
                                  std::uint64_t max = UINT64_MAX);
 
 // "500ms", "90s", "1.5h", "1h30m", "7 days", "2w", "6mo" (of 30 days); at most 1,000 years. A number
-// alone counts `bare_unit`s. If that is zero, only "0" may lack a unit. "m" and "M" are minutes
-// here; see readings.hpp.
+// alone counts `bare_unit`s. If that is zero, only "0" may lack a unit. An "m" that may mean
+// months is refused: "6M", "1y6m", "6m2d". It is minutes in "6m" and "1H30M".
 Result<std::chrono::milliseconds> parse_duration(
     std::string_view text, std::chrono::milliseconds bare_unit = std::chrono::seconds(1));
+
+// For a flag whose number might be meant in days or milliseconds.
+inline Result<std::chrono::milliseconds> parse_duration_with_unit(std::string_view text) {
+  return parse_duration(text, {});
+}
 
 // true, yes, on, 1, or false, no, off, 0.
 Result<bool> parse_bool(std::string_view text);
@@ -57,9 +63,10 @@ inline auto count_between(std::uint64_t min, std::uint64_t max) {
 inline auto size_between(std::uint64_t min, std::uint64_t max) {
   return [=](std::string_view text) { return parse_size(text, min, max); };
 }
-inline auto duration_between(std::chrono::milliseconds min, std::chrono::milliseconds max) {
+inline auto duration_between(std::chrono::milliseconds min, std::chrono::milliseconds max,
+                             std::chrono::milliseconds bare_unit = std::chrono::seconds(1)) {
   return [=](std::string_view text) -> Result<std::chrono::milliseconds> {
-    auto duration = parse_duration(text);
+    auto duration = parse_duration(text, bare_unit);
     if (!duration || (*duration >= min && *duration <= max)) return duration;
     return bad_value(text, "is not between " + std::to_string(min.count()) + "ms and " +
                                std::to_string(max.count() / 1000) + "s");
@@ -68,7 +75,8 @@ inline auto duration_between(std::chrono::milliseconds min, std::chrono::millise
 
 struct ParsedTime {
   Timestamp time{};
-  bool assumed_utc = false;  // the text names a time of day or "today", but no zone
+  bool assumed_utc = false;  // the text has no zone, and the time depends on one
+  bool is_date = false;      // a calendar date without a time of day
 };
 
 // RFC 3339 and other common forms: "2024-02-29 12:30", "29 Feb 2024 1:30 pm +0100", the output of
@@ -86,7 +94,8 @@ using Place = std::variant<Start, End, Offset, Timestamp, Last>;
 
 struct ParsedPlace {
   Place place{};
-  bool assumed_utc = false;
+  bool assumed_utc = false;  // as in ParsedTime
+  bool is_date = false;
 };
 
 // "start", "end", an offset, "-N", or a time. A time that is only digits needs a leading "@".

@@ -148,7 +148,7 @@ Result<ParsedTime> parse_calendar_time(std::string_view text, const std::string&
   const bool separated =
       !has_time || !only_digits(prepared.substr(prepared.size() - after_date, 1));
   if (!time || !separated) return bad_value(text, "has an invalid time of day or zone offset");
-  return ParsedTime{*time, has_time && rest.empty()};
+  return ParsedTime{*time, rest.empty(), !has_time};
 }
 
 Result<ParsedTime> parse_unix_time(std::string_view text, const std::string& digits) {
@@ -171,8 +171,13 @@ Result<ParsedTime> parse_time(std::string_view text, Timestamp now) {
   if (only_digits(lower) && lower.size() != 8) return parse_unix_time(text, lower);
   const bool minus = lower.starts_with('-');
   if (!minus && !lower.ends_with("ago")) return parse_calendar_time(text, lower);
-  const auto ago = parse_duration(minus ? lower.substr(1) : lower.substr(0, lower.size() - 3), {});
-  if (!ago) return not_a_time(text);
+  // The duration keeps its letter case.
+  const auto ago = parse_duration_with_unit(
+      minus ? text.substr(text.find('-') + 1)
+            : text.substr(text.find_first_not_of("@ \t\r\n")).substr(0, lower.size() - 3));
+  if (!ago)
+    return detail::cause_of(ago.error()) == detail::Cause::unrecognized ? not_a_time(text)
+                                                                        : ago.error();
   return ParsedTime{now - *ago};
 }
 
@@ -192,7 +197,7 @@ Result<ParsedPlace> parse_place(std::string_view text, Timestamp now) {
     if (const auto count = parse_count(number, 0, offset_max.value); count.has_value())
       return ParsedPlace{Last{*count}};
   const Result<ParsedTime> time = parse_time(text, now);
-  if (time) return ParsedPlace{time->time, time->assumed_utc};
+  if (time) return ParsedPlace{time->time, time->assumed_utc, time->is_date};
   if (detail::cause_of(time.error()) != detail::Cause::unrecognized) return time.error();
   return bad_value(text, fmt::format("is not an offset, start, end, -N, or {}", time_examples));
 }

@@ -122,13 +122,10 @@ void add_set_pin(Command& command, bool must_exist) {
   auto& settings = command.state<PinSettings>();
   add_directory(command, settings.directory);
   command.argument("NAME", settings.name, "Name of the pin");
-  const auto set_position = Command::parse_into(settings.position, read_place);
-  const auto set_expiry = Command::parse_into(
-      settings.options.expire_after, [](std::string_view text) { return parse_duration(text); });
-  command.argument("POSITION", clarified(command, "POSITION", current_place_readings, set_position),
+  command.argument("POSITION", Command::parse_into(settings.position, read_place_to_delete),
                    "First record to keep: start, end, an offset or a time");
-  command.option("--expire-after", "DURATION",
-                 clarified(command, "--expire-after", retention_readings, set_expiry),
+  command.option("--expire-after", "DURATION", settings.options.expire_after,
+                 parse_duration_with_unit,
                  "Let retention ignore the pin if it is not moved for this long; 0 means never");
   add_dry_run(command, settings.dry_run);
   add_json(command, settings.json);

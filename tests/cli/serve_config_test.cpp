@@ -79,7 +79,7 @@ TEST_CASE("serve config: all sources declare topics", "[serve]") {
                  .flags = {{"--topic", "topics.declared", "a:cleanup.policy=compact,delete"}}})
           .value();
   CHECK(settings["topics.declared"] == nlohmann::json{"B.c:3:replicas=1:retention.ms=3600000",
-                                                      "a:cleanup.policy=compact,delete", "d",
+                                                      "a:2:cleanup.policy=compact,delete", "d",
                                                       "e:2"});
   CHECK(configure(settings.dump()).value() == settings);
   for (const std::string bad : {":1", "a/b", "a:0", "a:x", "a:1:1:compact", "a:1000000", "a:no=1",

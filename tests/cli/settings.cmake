@@ -13,10 +13,10 @@ if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier AND TARGET 
 endif()
 
 if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier AND TARGET varve_http)
-  add_test(NAME "cli: plans, dry runs and questions"
+  add_test(NAME "cli: plans, dry runs and values in doubt"
            COMMAND Python3::Interpreter -B "${folder}/test_deletion.py" -v)
   set_tests_properties(
-    "cli: plans, dry runs and questions"
+    "cli: plans, dry runs and values in doubt"
     PROPERTIES LABELS cli TIMEOUT 900 ENVIRONMENT
                "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support")
 endif()

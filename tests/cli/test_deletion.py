@@ -1,10 +1,8 @@
-"""The plans, dry runs and questions of the commands that can delete."""
+"""The plans and dry runs of the commands that can delete, and the values that they refuse."""
 
 import json
 import os
-import select
 import shutil
-import subprocess
 import unittest
 import urllib.error
 import urllib.request
@@ -15,41 +13,9 @@ from varve_server import TIMEOUT, Server, wait_until
 
 DAY = 86_400_000
 OLD_RECORDS = '{"value": "x", "timestamp": "2020-01-01T00:00:00Z"}\n' * 10
-QUESTION = "Enter to cancel] "
-PROMPT = "ready> "
-
-
-class Terminal:
-    """A process that has a pseudo-terminal as its controlling terminal."""
-
-    def __init__(self, test, *command):
-        self.screen, terminal = os.openpty()
-        environment = test.environment(PS1=PROMPT, TERM="dumb", HISTFILE="")
-        environment.pop("SUDO_COMMAND", None)
-        self.process = test.enterContext(subprocess.Popen(
-            ["setsid", "--ctty", *command], stdin=terminal, stdout=terminal, stderr=terminal,
-            env=environment))
-        test.addCleanup(self.process.kill)
-        test.addCleanup(os.close, terminal)
-        test.addCleanup(os.close, self.screen)
-
-    def type(self, keys, until=PROMPT):
-        """Returns the output up to the next prompt, which must be `until`."""
-        os.write(self.screen, keys.encode())
-        shown = ""
-        while not shown.endswith((PROMPT, QUESTION, "[y/N] ", until)):
-            assert select.select([self.screen], [], [], TIMEOUT)[0], shown
-            shown += os.read(self.screen, 4096).decode()
-        assert shown.endswith(until), shown
-        return shown
 
 
 class DeletionTest(test_client.CommandTest):
-    def shell(self):
-        terminal = Terminal(self, "bash", "--norc", "--noediting", "-i")
-        terminal.type("")
-        return terminal
-
     def rehearse(self, words, plan, state, status=0):
         """The dry run prints the plan and keeps `state()`. The real run prints it too, and acts."""
         before = state()
@@ -70,7 +36,6 @@ class Logs(DeletionTest):
         super().setUp()
         self.log = self.home / "log"
         self.varve(f"append {self.log} --json --segment-bytes 16k", OLD_RECORDS)
-        self.trim = f"$VARVE trim {self.log} --before"
 
     def files(self):
         return {path: path.is_file() and path.read_bytes() for path in self.home.rglob("*")}
@@ -78,54 +43,33 @@ class Logs(DeletionTest):
     def count(self, flags=""):
         return len(self.varve(f"read {self.log} {flags}").stdout.split())
 
-    def test_a_script_keeps_a_million(self):
-        said = self.varve(f"trim {self.log} --before -1M").stderr
-        self.assertIn("warning: --before '-1M' is read as the last 1000000 records", said)
+    def test_a_value_in_doubt_is_refused(self):
+        before = self.files()
+        for words, advice in [("trim LOG --before -1M", "-1000000"),
+                              ("trim LOG --before @-6M", "mo for months"),
+                              ("pin set LOG p -1M", "-1000000"),
+                              ("pin set LOG p 0 --expire-after 7", "7d"),
+                              ("compact LOG --all --delete-retention 7", "7d"),
+                              ("compact LOG --all --delete-retention 1M", "mo for months")]:
+            self.refused(words.replace("LOG", str(self.log)), advice, 2)
+        self.assertEqual(self.files(), before)
         self.assertEqual((self.count("--from -1M"), self.count("--from -1m")), (10, 0))
 
-    def test_a_user_chooses_a_reading(self):
-        shell = self.shell()
-        self.assertIn("c) 1 minute ago", shell.type(f"{self.trim} -1M\n", QUESTION))
-        shell.type("y\n", QUESTION)
-        self.assertIn("0 of 10 offsets", shell.type("a\n"))
+    def test_a_time_needs_its_zone_outside_utc(self):
+        tokyo, utc = {"TZ": "JST-9"}, {"TZ": "UTC"}
+        trim, read = f"trim {self.log} --before ", f"read {self.log} --from "
+        for words in (trim + "2020-01-01T08:00", trim + "2020-01-02", trim + "today",
+                      read + "2020-01-01T08:00"):
+            self.assertIn("+0900", self.varve(words, status=2, env=tokyo).stderr)
+        self.assertEqual(self.varve(read + "2020-01-01", env=tokyo).stdout, "x\n" * 10)
+        self.varve(trim + "2020-01-01T08:00+0900", env=tokyo)
         self.assertEqual(self.count(), 10)
-        shell.type(f"{self.trim} -1M\n", QUESTION)
-        shell.type("C\n")
+        self.assertNotIn("warning", self.varve(trim + "2020-01-01T08:00", env=utc).stderr)
         self.assertEqual(self.count(), 0)
-
-    def test_a_question_without_an_answer_changes_nothing(self):
-        shell = self.shell()
-        for keys, status in [("\n", 2), ("\x04", 2), ("\x03", 130)]:
-            shell.type(f"{self.trim} -1m\na\n", QUESTION)  # with a line that was typed ahead
-            shell.type(keys)
-            self.assertIn(f"status {status}", shell.type("echo status $?\n"))
-        self.assertEqual(self.count(), 10)
-
-    def test_clear_values_and_invalid_commands_get_no_question(self):
-        shell = self.shell()
-        self.assertIn("Usage", shell.type(f"{self.trim} -1M --help\n"))
-        self.assertIn("unknown flag", shell.type(f"{self.trim} -1M --dryrun\n"))
-        self.assertIn("7 of 10 offsets", shell.type(f"{self.trim} -3\n"))
-
-    def test_a_script_on_a_terminal_gets_no_question(self):
-        shell = self.shell()
-        trim = f"{self.trim} -1M"
-        (self.home / "script").write_text(trim + "\n")
-        for line in ["sh ~/script", "bash ~/script", f"{trim} </dev/null", f"{trim} | cat",
-                     f"echo $({trim})", f"{trim} & wait"]:
-            self.assertIn("forgot offsets [0, 0)", shell.type(line + "\n"))
-        self.assertIn("as 30 minutes ago", shell.type(f"SUDO_COMMAND=varve {self.trim} -30m\n"))
-        self.assertEqual(self.count(), 0)
-
-    def test_a_remote_terminal_may_run_a_script_and_is_not_asked(self):
-        trim = [os.environ["VARVE"], "trim", self.log, "--before"]
-        self.assertEqual(Terminal(self, *trim, "-1M").process.wait(TIMEOUT), 0)
-        self.assertEqual(self.count(), 10)
-        self.assertEqual(Terminal(self, *trim, "-1m").process.wait(TIMEOUT), 0)
 
     def test_trim_and_pins(self):
         self.rehearse(f"trim {self.log} --before -8", "last 8 records: 2 of 10", self.files)
-        self.rehearse(f"pin set {self.log} p -1M --expire-after 6M", "offset 2.*180 days",
+        self.rehearse(f"pin set {self.log} p -1000k --expire-after 6mo", "offset 2.*180 days",
                       self.files)
         self.assertEqual(self.column(f"pin list {self.log}", "expire_after_ms"), [180 * DAY])
         self.refused(f"pin move {self.log} p 11 --dry-run", "from 2 to 10")
@@ -135,7 +79,7 @@ class Logs(DeletionTest):
 
     def test_compact(self):
         self.varve(f"append {self.log} --segment-bytes 16k --key-separator =", "k=value\n" * 4000)
-        self.rehearse(f"compact {self.log} --delete-retention 1M", "after 30 days", self.files)
+        self.rehearse(f"compact {self.log} --delete-retention 1mo", "after 30 days", self.files)
         self.rehearse(f"compact {self.log} --all", "in all segments", self.files)
 
     def test_salvage(self):
@@ -167,7 +111,7 @@ class Logs(DeletionTest):
 
 
 class SingleNode(DeletionTest):
-    settings = {"topics.defaults.retention.ms": "12M", "http.listen": "127.0.0.1:0"}
+    settings = {"topics.defaults.retention.ms": "12mo", "http.listen": "127.0.0.1:0"}
 
     @classmethod
     def setUpClass(cls):
@@ -179,19 +123,19 @@ class SingleNode(DeletionTest):
         wait_until(lambda: self.column(describe, "configs")[0][name] == str(value), name)
 
     def test_retention(self):
-        self.rehearse("topic create kept --retention 24M", "720 days",
+        self.rehearse("topic create kept --retention 24mo", "720 days",
                       self.output_of("topic list kept"))
         state = self.output_of("topic describe kept")
         self.rehearse("topic alter kept --reset retention.ms", "360 days ago will be", state)
-        for flags, value in [("--retention 6M", 180 * DAY), ("--config retention.ms=2M", 60 * DAY),
+        for flags, value in [("--retention 6mo", 180 * DAY),
+                             ("--config retention.ms=2mo", 60 * DAY),
                              ("--retention 1month", 30 * DAY), ("--retention 6m", 360_000),
-                             ("--retention 1.5", 1500)]:
+                             ("--retention 1.5s", 1500)]:
             _, printed = self.rehearse("topic alter kept " + flags, "will be deleted", state)
             self.assertEqual(printed, "altered topic kept\n")
             self.expect_setting("kept", "retention.ms", value)
         self.assertNotIn("deleted", self.varve("topic alter kept --retention forever").stderr)
         self.refused("topic alter kept --config no.such=1 --dry-run", "no.such")
-        self.assertIn("360 days", self.server.events("ambiguous_setting")[0]["reading"])
 
     def test_compaction_names_the_records_without_a_key(self):
         self.varve("produce mixed", "a\n")
@@ -199,23 +143,36 @@ class SingleNode(DeletionTest):
                       lambda: [self.column("topic describe mixed", "configs"),
                                self.column("topic list mixed", "partitions")])
 
-    def test_questions(self):
-        self.varve("produce asked", "a\n")
-        shell = self.shell()
-        for flags, value in [("--retention 6m", 180 * DAY), ("--retention 7", 7 * DAY),
-                             ("--config retention.ms=6M", 360_000), ("--retention 0", -1)]:
-            shell.type(f"$VARVE topic alter asked {flags}\n", QUESTION)
-            shell.type("b\n")
-            self.expect_setting("asked", "retention.ms", value)
-        for answer, policy in [("\n", "delete"), ("y\n", "compact")]:
-            shell.type("$VARVE topic alter asked --compact\n", "[y/N] ")
-            shell.type(answer)
-            self.expect_setting("asked", "cleanup.policy", policy)
+    def test_a_value_in_doubt_is_refused(self):
+        self.varve("produce doubted", "a\n")
+        for flags, advice in [("--retention 7", "7d"), ("--retention 6M", "mo for months"),
+                              ("--config retention.ms=6M", "mo for months"),
+                              ("--retention 0", "forever"), ("--retention-bytes 0", "unlimited")]:
+            self.refused("topic alter doubted " + flags, advice, 2)
+        self.refused("topic trim doubted --before -1M", "-1000000", 2)
+        self.refused("group reset g --topic doubted --to -1M", "-1000000", 2)
+        self.refused("search doubted a --from -1M", "mo for months", 2)
+        self.assertEqual(self.column("topic describe doubted", "configs"), [{}])
+
+    def test_compaction_keeps_a_retention_of_the_topic_and_starts_none(self):
+        both = "compact,delete"
+        for number, (first, flags, policy) in enumerate([
+                ("--retention 7d", "", both), ("--retention-bytes 1g", "", both),
+                ("", "", "compact"), ("--retention forever", "", "compact"),
+                ("--retention 7d", "--reset retention.ms", "compact"),
+                ("--compact", "--retention 7d", both),
+                ("--config cleanup.policy=" + both, "", both),
+                ("--retention 7d --config cleanup.policy=compact", "", "compact")]):
+            topic = f"policy{number}"
+            self.varve(f"topic create {topic} {first}")
+            self.varve(f"topic alter {topic} --compact {flags} --config flush.ms=1")
+            self.expect_setting(topic, "flush.ms", 1)
+            self.expect_setting(topic, "cleanup.policy", policy)
+        self.refused("topic alter policy2 --retention 7d", "add --compact")
 
     def test_records_groups_and_topics(self):
         self.varve("produce old --json", OLD_RECORDS)
-        self.assertEqual(self.column("topic trim old --before -1M", "new_start_offset"), [0])
-        self.assertIn("read as 30 days ago", self.varve("search old x --from -1M").stderr)
+        self.assertEqual(self.column("topic trim old --before -1000k", "new_start_offset"), [0])
         self.rehearse("topic trim old --before -4", "6 of 10", self.output_of("consume old"))
         groups = self.output_of("group list")
         self.rehearse("group reset g --topic old --to -1k", "last 1000 records", groups)
@@ -230,6 +187,7 @@ class SingleNode(DeletionTest):
         wait_until(lambda: self.column(f"topic list web -b {self.server.address}", "topic"), url)
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         for method, path, body in [("POST", "/config", b'{"config": {"retention.ms": "6M"}}'),
+                                   ("POST", "/records", b'{"value": "", "timestamp": 1709209800}'),
                                    ("DELETE", "?dry_run=true", None),
                                    ("DELETE", "?dryRun=All", None)]:
             with self.assertRaises(urllib.error.HTTPError) as refusal:
@@ -298,16 +256,16 @@ class Access(DeletionTest):
 
 
 class Settings(DeletionTest):
-    def test_only_a_retention_is_read_as_months(self):
-        done = self.varve(f"serve {self.home}/data --print-config --set kafka.idle_timeout=10M "
-                          "--set transactions.id_expiration=2mo",
-                          env={"VARVE_GROUPS_OFFSET_RETENTION": "6M",
-                               "VARVE_TRANSACTIONS_ID_EXPIRATION": "1M"})
-        settings = json.loads(done.stdout)
-        for key, value, warned in [("groups.offset_retention", "180d", True),
-                                   ("kafka.idle_timeout", "10m", True),
-                                   ("transactions.id_expiration", "60d", False)]:
-            self.assertEqual((settings[key], key in done.stderr), (value, warned))
+    def test_a_lone_capital_m_is_refused(self):
+        for setting in ("kafka.idle_timeout", "topics.defaults.retention.ms",
+                        "topics.defaults.local.retention.ms"):
+            self.refused(f"serve {self.home}/data --print-config --set {setting}=6M",
+                         "mo for months", 2)
+
+    def test_a_declaration_that_overrides_a_new_topic_fails_its_creation(self):
+        self.address = self.enterContext(Server({}, ["--topic", "t:retention.ms=1h"])).address
+        self.varve("topic delete t")
+        self.refused("topic create t --retention 7d", "retention.ms=3600000 instead of")
 
 
 if __name__ == "__main__":

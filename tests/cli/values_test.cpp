@@ -5,6 +5,7 @@
 
 #include "cli/parse.hpp"
 #include "cli/terminal.hpp"
+#include "cli/words.hpp"
 #include "support/catch.hpp"
 
 using namespace std::chrono_literals;
@@ -62,6 +63,26 @@ TEST_CASE("cli: durations take units", "[cli][parse]") {
     CAPTURE(text);
     CHECK(!cli::parse_duration(text));
   }
+}
+
+TEST_CASE("cli: an m that may mean months is refused", "[cli][parse]") {
+  for (const std::string text : {"6M", " 1.5 M ", "1440M", "1y6m", "6M15D", "6m 5h"}) {
+    CAPTURE(text);
+    CHECK_THAT(cli::parse_duration(text).error().context(), Catch::Contains("mo for months"));
+    for (const std::string& time : {text + " AGO", "@-" + text})
+      CHECK_THAT(cli::parse_place(time, typed_at).error().context(),
+                 Catch::Contains("mo for months"));
+  }
+  for (const char* text : {"6m", "6MO", "6MIN", "6MS", "1d5M", "5M30S", "1y6mo"}) {
+    CAPTURE(text);
+    CHECK(cli::parse_duration(text));
+  }
+}
+
+TEST_CASE("cli: a duration in words is exact", "[cli][parse]") {
+  CHECK(cli::in_words(0ms) == "0 seconds");
+  CHECK(cli::in_words(6min) == "6 minutes");
+  CHECK(cli::in_words(49h + 1001ms) == "2 days 1 hour 1 second 1 millisecond");
 }
 
 TEST_CASE("cli: times take the forms that other tools print", "[cli][parse]") {

@@ -8,7 +8,6 @@
 #include <variant>
 
 #include "cli/parse.hpp"
-#include "cli/readings.hpp"
 #include "cli/record_json.hpp"
 #include "fuzz/fuzz.hpp"
 
@@ -83,15 +82,6 @@ void check_place(std::string_view text) {
   }
 }
 
-void check_readings(std::string_view text) {
-  const Timestamp now(std::chrono::milliseconds(1'700'000'000'000));
-  for (const Reading& reading : place_readings(text, now).all)
-    must(parse_place(reading.spelling, now).has_value(), "each reading of a position is valid");
-  for (const Reading& reading : retention_readings(text).all)
-    must(parse_duration(reading.spelling, {}) && retention_readings(reading.spelling).all.empty(),
-         "each reading of a duration is valid and unambiguous");
-}
-
 void check_quantities(std::string_view text) {
   if (const auto size = parse_size(text, 1, 1u << 30); size)
     must(*size >= 1 && *size <= 1u << 30, "a size is within its bounds");
@@ -131,7 +121,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_time(text);
   check_offset(text);
   check_place(text);
-  check_readings(text);
   check_quantities(text);
   check_count(text, 0, std::numeric_limits<std::uint64_t>::max());
   check_count(text, static_cast<std::uint64_t>(number) % 1000, static_cast<std::uint64_t>(number));

@@ -398,9 +398,7 @@ void add_group_commands(Command& varve) {
       group.add_command("reset", "Set the committed offsets of a group that has no active members");
   reset.argument("GROUP", request.name, "Name of the group");
   reset
-      .option("--to", "POSITION",
-              clarified(reset, "--to", current_place_readings,
-                        Command::parse_into(request.to, read_place)),
+      .option("--to", "POSITION", request.to, read_place_to_delete,
               "An offset, start, end, -N for N offsets before the end, or a time")
       .required();
   reset

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "cli/readings.hpp"
+#include "cli/words.hpp"
 #include "damage.hpp"
 #include "diagnosis.hpp"
 #include "findings.hpp"

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -43,12 +44,18 @@ std::vector<std::string> inherited_variables() {
   return variables;
 }
 
+// `entry` is NAME=VALUE. A worker may share its environment with `varve serve` or `varve user`.
+bool holds_secret(std::string_view entry) {
+  constexpr std::string_view starts[] = {
+      "VARVE_PASSWORD=", "VARVE_NEW_PASSWORD=", "VARVE_AUTH_ADMIN_PASSWORD=", "VARVE_AUTH_USERS_",
+      "VARVE_TRACING_HEADERS_"};
+  return std::ranges::any_of(starts, [entry](auto start) { return entry.starts_with(start); });
+}
+
 // Returns an errno.
 int spawn_job(JobProcess& job, int input, pid_t& process) {
   std::vector<std::string> variables = inherited_variables();
-  if (job.hides_password)
-    std::erase_if(variables,
-                  [](const std::string& one) { return one.starts_with("VARVE_PASSWORD="); });
+  if (!job.inherits_secrets) std::erase_if(variables, holds_secret);
   for (const auto& [name, value] : job.variables)
     variables.push_back(fmt::format("{}={}", name, value));
   posix_spawn_file_actions_t actions;
@@ -84,6 +91,13 @@ int feed_and_wait(pid_t process, int pipe, std::string_view input) {
 }
 
 }  // namespace
+
+bool is_line_of_text(std::string_view value) {
+  const auto is_control = [](unsigned char c) {
+    return c < ' ' && c != '\t' && c != '\r' && c != '\x1b';
+  };
+  return std::ranges::none_of(value, is_control) && json_of(value).is_string();
+}
 
 Result<int> run_job_process(JobProcess job, std::chrono::milliseconds interval,
                             const std::function<std::chrono::milliseconds()>& meanwhile) {

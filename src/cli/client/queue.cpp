@@ -43,22 +43,11 @@ Result<std::int64_t> parse_queue_start(const std::string& text) {
   return bad_value(text, "is not start, end or a time; for an offset, use 'varve group reset'");
 }
 
-// The settings behind these flags are in milliseconds.
-void warn_of_bare_seconds(std::string_view flag, const std::string& text) {
-  const auto seconds = parse_duration(text);
-  if (!seconds.has_value() || seconds->count() == 0 || parse_duration(text, {}).has_value()) return;
-  const std::string number = normalized(text);
-  const Readings readings{{{number + "s", in_words(*seconds)}, {number + "ms", "milliseconds"}}};
-  complain(fmt::format("warning: {} {}", flag, readings.explain(text)));
-}
-
 Result<void> set_dead_letters(TopicConfigs& configs, const std::string& topic) {
   constexpr std::string_view negations[] = {"none", "no", "off", "false", "null"};
   if (std::ranges::count(negations, normalized(topic)) != 0)
-    complain(fmt::format(
-        "warning: --dead-letters '{}' is read as a topic's name; to have no such topic, use "
-        "--no-dead-letters",
-        topic));
+    return bad_value(topic,
+                     "would be a topic's name; to have no such topic, use --no-dead-letters");
   return set_config(configs, dead_letter_key, topic);
 }
 
@@ -66,10 +55,9 @@ void add_queue_flags(Command& command, QueueRequest& request) {
   TopicConfigs& configs = request.configs;
   const auto number = [&](const char* flag, const char* form, const std::string& key, auto parse,
                           const std::string& help) {
-    const auto set = [&configs, flag, key, parse](const std::string& text) -> Result<void> {
+    const auto set = [&configs, key, parse](const std::string& text) -> Result<void> {
       const auto parsed = parse(text);
       if (!parsed.has_value()) return parsed.error();
-      if (key.ends_with(".ms")) warn_of_bare_seconds(flag, text);
       configs[key] = std::to_string(*parsed);
       return {};
     };
@@ -77,7 +65,8 @@ void add_queue_flags(Command& command, QueueRequest& request) {
   };
   const auto time_between = [](std::chrono::milliseconds min, std::chrono::milliseconds max) {
     return [=](const std::string& text) {
-      return duration_between(min, max)(text).transform([](auto time) { return time.count(); });
+      return duration_between(min, max, /*bare_unit=*/{})(text).transform(
+          [](auto time) { return time.count(); });
     };
   };
   const auto delay = time_between({}, std::chrono::hours(7 * 24));

@@ -3,14 +3,11 @@
 #include <random>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "cli/parse.hpp"
-#include "cli/readings.hpp"
+#include "cli/words.hpp"
 #include "commands.hpp"
 #include "job_process.hpp"
-#include "positions.hpp"
-#include "profile_file.hpp"
 #include "queue_client.hpp"
 
 namespace varve::cli {
@@ -22,30 +19,10 @@ struct WorkRequest {
   std::uint64_t max = UINT64_MAX;
   bool follow = false;
   bool newline = false;
-  bool hide_password = false;
+  bool raw = false;
+  bool hide_password = false;  // the default
   bool keep_password = false;
 };
-
-// Command lines that work, but probably not as they are meant.
-void warn_of_mistakes(const WorkRequest& request, const std::vector<std::string>& late_flags) {
-  if (!late_flags.empty())
-    complain(fmt::format(
-        "warning: varve has taken {}, which '{}' does not get; write varve's flags first, and -- "
-        "before the command",
-        fmt::join(late_flags, ", "), request.command.front()));
-  const auto has_read_loop = [](const std::string& word) {
-    return word.find(" read ", word.find("while")) != std::string::npos;
-  };
-  if (!request.newline && std::ranges::any_of(request.command, has_read_loop))
-    complain(
-        "warning: 'while read' skips a job that does not end with a line break, and the job counts "
-        "as finished; add --newline");
-  if (!request.hide_password && !request.keep_password &&
-      !environment_value("VARVE_PASSWORD").empty())
-    complain(
-        "warning: the command inherits VARVE_PASSWORD; add --hide-password, or --keep-password if "
-        "it needs that");
-}
 
 // Of the topics that the worker may see; -1 if unknown.
 std::int64_t count_uncopied(const QueueClient::Queue& queue) {
@@ -150,7 +127,7 @@ class QueueWorker {
                         {"VARVE_JOB_PARTITION", std::to_string(job.at.partition)},
                         {"VARVE_JOB_OFFSET", std::to_string(job.at.offset)},
                         {"VARVE_JOB_DELIVERY", std::to_string(job.deliveries)}},
-                       request_.hide_password};
+                       request_.keep_password};
     const std::string& key = job.key.data;
     if (job.has_key && key.size() <= key_bytes_max && key.find('\0') == std::string::npos)
       process.variables["VARVE_JOB_KEY"] = key;
@@ -189,7 +166,8 @@ class QueueWorker {
     const std::string name =
         fmt::format("the job at offset {} of {}-{}", job.at.offset, job.topic, job.at.partition);
     std::string input = job.value.data;
-    if (request_.newline && !input.ends_with('\n')) input += '\n';
+    if (request_.newline ? !input.ends_with('\n') : !request_.raw && is_line_of_text(input))
+      input += '\n';
     const auto keep_lock = [&] { return renew(job, renewal); };
     const Result<int> code = stop.requested()
                                  ? Result<int>(-1)
@@ -228,22 +206,19 @@ void add_queue_work_command(Command& queue) {
   auto& request = work.state<WorkRequest>();
   work.synopsis("QUEUE [OPTIONS] -- COMMAND...");
   work.argument("QUEUE", request.name, "Name of the queue");
-  const Flag command = work.argument("COMMAND", append_to(request.command),
-                                     "The command and its arguments, after --")
-                           .repeatable();
+  work.command_argument("COMMAND", request.command,
+                        "The command, and all words after it as its arguments");
   work.option("--max", "N", request.max, count_between(1, UINT64_MAX), "Stop after N deliveries");
   work.flag("-f,--follow", request.follow, "Wait for new jobs, until interrupted");
-  work.flag("--newline", request.newline,
-            "End the job's value with a line break if it has none, as 'while read' needs");
-  const Flag hide =
-      work.flag("--hide-password", request.hide_password, "Run the command without VARVE_PASSWORD");
-  work.flag("--keep-password", request.keep_password,
-            "Let the command inherit VARVE_PASSWORD without a warning")
+  const Flag newline =
+      work.flag("--newline", request.newline,
+                "End every job with a line break. By default only one line of text gets one");
+  work.flag("--raw", request.raw, "Add no line break to any job").excludes(newline);
+  const Flag hide = work.flag(
+      "--hide-password", request.hide_password,
+      "Run the command without VARVE_PASSWORD and varve's other secret variables (default)");
+  work.flag("--keep-password", request.keep_password, "Let the command inherit those variables")
       .excludes(hide);
-  work.before_run([&work, &request, command] {
-    warn_of_mistakes(request, work.flags_after(command));
-    return Result<void>();
-  });
   work.footer(
       "The command reads the job's value from standard input. Exit code 0 finishes the job, 65 "
       "rejects it for good, and any other has it retried.");

@@ -203,7 +203,7 @@ void add_search_command(Command& varve) {
   add_print_flags(command, search.output);
   command.footer(
       "The broker scans the records and sends only the matches. TEXT is not a pattern, and is also "
-      "found where JSON has it with escapes. TIME is a time such as '2024-02-29 12:30' (UTC) or "
+      "found where JSON has it with escapes. TIME is a time such as '2024-02-29 12:30 UTC' or "
       "'2h ago'.");
   on_connection(command, [&search](const Connection& connection) {
     return TopicSearch(search, connection).run();

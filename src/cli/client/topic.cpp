@@ -17,6 +17,7 @@
 #include "offset_queries.hpp"
 #include "positions.hpp"
 #include "report.hpp"
+#include "stream/topic/cleanup_policy.hpp"
 #include "topic_configs.hpp"
 #include "topic_plan.hpp"
 #include "topic_replicas.hpp"
@@ -34,26 +35,34 @@ struct TopicRequest {
   TopicConfigs configs{};
   std::vector<std::string> resets{};
   bool compact = false;
+  bool limits = false;      // --retention or --retention-bytes gives a limit
   bool idempotent = false;  // --if-exists, --if-not-exists
   bool all_configs = false;
   bool dry_run = false;
 };
 
+// --retention and --retention-bytes.
+Command::Setter retention_setter(TopicRequest& request, const std::string& key) {
+  return [&request, key](const std::string& text) -> Result<void> {
+    const bool is_age = key == "retention.ms";
+    // Zero means "no limit" in many other settings.
+    if (normalized(text) == "0")
+      return bad_value(
+          text, is_age ? "is ambiguous; write forever to keep all records, or 0s to keep none"
+                       : "is ambiguous; write unlimited to keep all records, or 0b to keep none");
+    if (is_age && normalized(text).find_first_not_of("0123456789.,_") == std::string::npos)
+      VARVE_CLI_TRY(parse_duration_with_unit(text));
+    VARVE_CLI_TRY(set_config(request.configs, key, text));
+    request.limits = request.limits || !request.configs[key].starts_with('-');
+    return {};
+  };
+}
+
 void add_config_flags(Command& command, TopicRequest& request) {
   TopicConfigs& configs = request.configs;
-  const auto set_age = [&configs](const std::string& text) {
-    const bool bare =
-        normalized(text).find_first_not_of("0123456789.,_") == std::string::npos && !text.empty();
-    return set_config(configs, "retention.ms", bare ? text + "s" : text);
-  };
-  const auto set_bytes = [&configs](const std::string& text) {
-    return set_config(configs, "retention.bytes", text);
-  };
-  command.option("--retention", "DURATION",
-                 clarified(command, "--retention", topic_retention_readings, set_age),
+  command.option("--retention", "DURATION", retention_setter(request, "retention.ms"),
                  "Delete records older than this, or 'forever' (retention.ms)");
-  command.option("--retention-bytes", "SIZE",
-                 clarified(command, "--retention-bytes", topic_bytes_readings, set_bytes),
+  command.option("--retention-bytes", "SIZE", retention_setter(request, "retention.bytes"),
                  "Delete the oldest records of a partition beyond this size, or 'unlimited' "
                  "(retention.bytes)");
   command.flag("--compact", request.compact,
@@ -76,18 +85,22 @@ void add_config_flags(Command& command, TopicRequest& request) {
     return set_config(configs, normalized(text.substr(0, equals)), text.substr(equals + 1));
   };
   command
-      .option("--config", "KEY=VALUE",
-              clarified(command, "--config", topic_config_readings, set_pair),
+      .option("--config", "KEY=VALUE", set_pair,
               "A topic setting by its Kafka name; repeatable. Times and sizes take units")
       .repeatable();
   add_dry_run(command, request.dry_run);
 }
 
-TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replicas) {
+// `policy` and `own` are what the topic has without the request.
+TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replicas,
+                               std::string_view policy = "delete", TopicConfigs own = {}) {
   TopicConfigs configs = request.configs;
   if (request.preset) configs["write.quorum"] = write_quorum_setting(*request.preset, replicas);
-  const bool deletes = configs.contains("retention.ms") || configs.contains("retention.bytes");
-  if (request.compact) configs.emplace("cleanup.policy", deletes ? "compact,delete" : "compact");
+  if (!request.compact) return configs;
+  for (const auto& [key, value] : configs) own[key] = value;
+  configs.emplace("cleanup.policy", stream::has_retention_limit(request.configs)
+                                        ? "compact,delete"
+                                        : stream::with_compaction(policy, own));
   return configs;
 }
 
@@ -128,18 +141,18 @@ void report_missing_copies(const Client& client, const TopicRequest& request, Re
 }
 
 // A broker puts its declaration of a topic first.
-void report_overridden_configs(const Client& client, const std::string& name,
-                               const TopicConfigs& asked, Report& report) {
-  if (asked.empty()) return;
+Result<void> check_not_overridden(const Client& client, const std::string& name,
+                                  const TopicConfigs& asked) {
+  if (asked.empty()) return {};
   const Result<DescribedConfigs> actual = configs_of(client, name);
-  if (!actual) return;
-  report.flush();
+  if (!actual) return {};  // creating a topic takes another permission than this
   for (const auto& [key, value] : actual->own)
     if (asked.contains(key) && asked.at(key) != value)
-      complain(
-          fmt::format("warning: topic '{}' has {}={} instead of {}; see topics.declared of "
-                      "the broker",
+      return broker_error(
+          fmt::format("topic '{}' has {}={} instead of {}, as the broker declares it; change "
+                      "topics.declared, or run 'varve topic alter'",
                       name, key, value, asked.at(key)));
+  return {};
 }
 
 Result<void> create_topic(const Client& client, const TopicRequest& request, Report& report) {
@@ -180,8 +193,7 @@ Result<void> create_topic(const Client& client, const TopicRequest& request, Rep
               *created ? "created topic " + request.name : "topic " + request.name + " exists");
   if (!*created) return {};
   report_missing_copies(client, request, report);
-  report_overridden_configs(client, request.name, configs, report);
-  return {};
+  return check_not_overridden(client, request.name, configs);
 }
 
 Result<void> list_topics(const Client& client, const TopicRequest& request, Report& report) {
@@ -332,14 +344,19 @@ Result<void> alter_configs(const Client& client, const TopicRequest& request) {
   }
   const Result<KafkaMetadata> metadata = client.topic(request.name);
   if (!metadata.has_value()) return metadata.error();
-  const TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics));
+  TopicConfigs kept = current->own;
+  kept.merge(current->inherited);
+  const TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics),
+                                                 kept["cleanup.policy"], current->own);
   TopicConfigs effective = configs;
-  effective.merge(current->own);
-  effective.merge(current->inherited);
+  effective.merge(kept);
+  if (request.limits && !stream::policy_deletes(effective["cleanup.policy"]))
+    return broker_error(
+        what +
+        ": a retention has no effect, because its cleanup.policy lacks 'delete'; add "
+        "--compact to have both, or --config cleanup.policy=delete");
   announce_changes(request.dry_run, request.name, current->all, effective);
   announce_deletions(request.dry_run, current->all, effective);
-  if (!request.dry_run && is_compacted(effective) && !is_compacted(current->all))
-    VARVE_CLI_TRY(confirm_if_typed("Compact the topic, and delete its records without a key?"));
   return change_configs(client, request.name, configs, resets, what, request.dry_run);
 }
 

@@ -8,11 +8,6 @@
 namespace varve::cli {
 namespace {
 
-// Zero means "no limit" in many other settings.
-Readings zero_limit_readings(const std::string& unit, const std::string& unlimited) {
-  return {{{"0" + unit, "a limit of zero, which keeps no records"}, {unlimited, "no limit"}}};
-}
-
 // Other settings are left out, because the broker may have some that this build refuses.
 Result<stream::TopicSettings> deletion_settings(const TopicConfigs& configs) {
   stream::TopicConfig relevant;
@@ -37,25 +32,6 @@ std::string setting_in_words(const TopicConfigs& configs, const std::string& key
 
 }  // namespace
 
-Readings topic_retention_readings(std::string_view text) {
-  return normalized(text) == "0" ? zero_limit_readings("s", "forever") : retention_readings(text);
-}
-
-Readings topic_bytes_readings(std::string_view text) {
-  return normalized(text) == "0" ? zero_limit_readings("b", "unlimited") : Readings{};
-}
-
-Readings topic_config_readings(std::string_view pair) {
-  const std::size_t equals = pair.find('=');
-  const std::string key = normalized(pair.substr(0, equals));
-  if (equals == std::string_view::npos || !key.ends_with(".ms")) return {};
-  const DurationUse use = use_of_topic_setting(key);
-  Readings readings = duration_readings(pair.substr(equals + 1), use);
-  if (use == DurationUse::other && readings.conventional) return {};
-  for (Reading& reading : readings.all) reading.spelling.insert(0, key + "=");
-  return readings;
-}
-
 void announce_changes(bool dry_run, const std::string& topic, const TopicConfigs& before,
                       const TopicConfigs& after) {
   TopicConfigs both = before;
@@ -75,11 +51,6 @@ void announce_deletions(bool dry_run, const TopicConfigs& before, const TopicCon
   if (!old_settings || !new_settings) return;  // the broker reports an invalid value
   for (const std::string& warning : stream::deletion_warnings(*old_settings, *new_settings))
     announce(dry_run, warning);
-}
-
-bool is_compacted(const TopicConfigs& configs) {
-  const auto settings = deletion_settings(configs);
-  return settings && settings->compaction.has_value();
 }
 
 }  // namespace varve::cli

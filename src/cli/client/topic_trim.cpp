@@ -111,9 +111,7 @@ void add_topic_trim_command(Command& topic) {
   Command& trim = topic.add_command("trim", "Delete the oldest records of a topic");
   auto& request = trim.state<TopicTrimRequest>();
   trim.argument("TOPIC", request.topic, "Name of the topic");
-  trim.option("--before", "POSITION",
-              clarified(trim, "--before", current_place_readings,
-                        Command::parse_into(request.before, read_place)),
+  trim.option("--before", "POSITION", request.before, read_place_to_delete,
               "First record to keep in each partition: an offset, a time, -N to keep the last N "
               "offsets, or end to keep none")
       .required();

@@ -26,14 +26,8 @@ void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
     for (const auto& [name, text] : broker.topic_defaults) all[name] = text;
     return all;
   };
-  Setting& defaults =
-      settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'});
-  defaults.field = "broker.topic_defaults";
-  defaults.readings = [](const Value& value) {
-    const std::string name = normalized(value.name);
-    return name.ends_with(".ms") ? duration_readings(*value.text, use_of_topic_setting(name))
-                                 : Readings{};
-  };
+  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'}).field =
+      "broker.topic_defaults";
 }
 
 void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
@@ -43,7 +37,7 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_duration("groups.session_timeout_max", groups.session_timeout_max);
   settings.add_duration("groups.consumer_session_timeout", groups.consumer_session_timeout);
   settings.add_duration("groups.consumer_heartbeat_interval", groups.consumer_heartbeat_interval);
-  settings.add_retention("groups.offset_retention", groups.offset_retention);
+  settings.add_duration("groups.offset_retention", groups.offset_retention);
   settings.add_size("groups.offset_metadata_bytes_max", groups.offset_metadata_bytes_max, 0,
                     INT16_MAX);
   settings.add_count("groups.members_max", groups.members_max, 1);
@@ -90,7 +84,7 @@ Configuration::Configuration() {
   security.declare(settings);
   cluster.declare(settings);
   declare_topics(settings, broker);
-  add_topic_declarations(settings, topics, dropped_declarations);
+  add_topic_declarations(settings, topics);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
   settings.add_path("broker.key_file", key_file)

@@ -41,7 +41,6 @@ struct Configuration {
 
   stream::BrokerOptions broker;
   stream::DeclaredTopics topics;
-  DroppedDeclarations dropped_declarations;
   std::filesystem::path key_file;
   SecuritySettings security;
   ClusterSettings cluster;

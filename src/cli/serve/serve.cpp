@@ -161,11 +161,6 @@ Result<void> run_server(const std::filesystem::path& directory, Configuration& c
           {"descriptor_limit", static_cast<std::int64_t>(*descriptors)}});
   for (const std::string& name : configuration.unknown_variables)
     report(logger, LogLevel::warn, "unknown_variable", {{"name", name}});
-  for (const auto& [key, reading] : configuration.settings.ambiguities())
-    report(logger, LogLevel::warn, "ambiguous_setting", {{"name", key}, {"reading", reading}});
-  for (const auto& [topic, setting] : configuration.dropped_declarations)
-    report(logger, LogLevel::warn, "declared_setting_dropped",
-           {{"topic", topic}, {"setting", setting}, {"advice", dropped_declaration_advice}});
 
   auto broker = open_unless_stopped(directory, configuration, signals);
   if (!broker) return broker.error();
@@ -191,11 +186,6 @@ Exit run_serve(ServeCommand& command) {
     return Exit::usage;
   }
   if (command.print_config) {
-    for (const auto& [key, reading] : configuration.settings.ambiguities())
-      complain(fmt::format("warning: {}: {}", key, reading));
-    for (const auto& [topic, setting] : configuration.dropped_declarations)
-      complain(fmt::format("warning: topic '{}' loses {}: {}", topic, setting,
-                           dropped_declaration_advice));
     Output output;
     output.lines(configuration.to_json());
     return output.finish(Exit::ok);

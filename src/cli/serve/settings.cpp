@@ -95,6 +95,12 @@ Result<void> naming(std::string_view name, const Result<void>& result) {
   return Error(Errc::invalid_argument, fmt::format("{}: {}", name, result.error().context()));
 }
 
+Result<void> set_checked(const Setting& setting, const Value& value) {
+  if (value.items && setting.shape != Setting::Shape::list && !setting.has_list_entries)
+    return Error(Errc::invalid_argument, "takes one value, not an array");
+  return value.text || value.items ? setting.set(value) : Result<void>();
+}
+
 }  // namespace
 
 std::string Setting::variable() const {
@@ -150,25 +156,12 @@ Setting& Settings::add_duration(std::string key, std::chrono::milliseconds& targ
                                 std::chrono::milliseconds min) {
   // Kafka's settings count milliseconds and varve's flags seconds, so a bare number is ambiguous.
   const auto parse = [min](std::string_view text) -> Result<std::chrono::milliseconds> {
-    auto duration = parse_duration(text, std::chrono::milliseconds(0));
-    if (!duration && parse_duration(text)) return bad_value(text, "needs a unit: ms, s, m, h or d");
+    auto duration = parse_duration_with_unit(text);
     if (!duration || (*duration >= min && *duration <= std::chrono::hours(24 * 3650)))
       return duration;
     return bad_value(text, "is not between " + duration_text(min) + " and 3650d");
   };
-  Setting& added = add_parsed(std::move(key), target, parse, duration_text);
-  added.readings = [](const Value& value) {
-    return duration_readings(*value.text, DurationUse::other);
-  };
-  return added;
-}
-
-Setting& Settings::add_retention(std::string key, std::chrono::milliseconds& target) {
-  Setting& added = add_duration(std::move(key), target);
-  added.readings = [](const Value& value) {
-    return duration_readings(*value.text, DurationUse::retention);
-  };
-  return added;
+  return add_parsed(std::move(key), target, parse, duration_text);
 }
 
 Setting& Settings::add_address(std::string key, std::string& target) {
@@ -182,20 +175,6 @@ bool Settings::is_section(std::string_view key) const {
     return setting.key.starts_with(canonical + ".") ||
            (setting.shape == Setting::Shape::map && setting.key == canonical);
   });
-}
-
-Result<void> Settings::set_checked(const Setting& setting, Value value) {
-  if (value.items && setting.shape != Setting::Shape::list && !setting.has_list_entries)
-    return Error(Errc::invalid_argument, "takes one value, not an array");
-  if (value.text && setting.readings) {
-    const std::string key = setting.key + (value.name.empty() ? "" : "." + normalized(value.name));
-    ambiguities_.erase(key);
-    if (const Readings readings = setting.readings(value); !readings.conventional) {
-      ambiguities_[key] = readings.explain(*value.text);
-      value.text = readings.preferred(*value.text);
-    }
-  }
-  return value.text || value.items ? setting.set(value) : Result<void>();
 }
 
 Result<void> Settings::apply(std::string_view key, Value value) {

@@ -20,7 +20,6 @@
 #include <nlohmann/json.hpp>
 
 #include "../parse.hpp"
-#include "../readings.hpp"
 #include "varve/result.hpp"
 
 namespace varve::cli::serve {
@@ -44,8 +43,7 @@ struct Setting {
   char name_separator = '_';  // replaces '_' in the name of a map entry from the environment
   bool is_number = false;     // a count, size or duration, which errors may quote
   std::string field{};        // "SECTION.FIELD" of the module's option, if that differs from `key`
-  bool has_list_entries = false;                     // a map whose `set` also takes arrays
-  std::function<Readings(const Value&)> readings{};  // if set, `set` gets the first of them
+  bool has_list_entries = false;  // a map whose `set` also takes arrays
 
   std::string flag{};       // "--kafka"; empty if there is only --set
   std::string flag_form{};  // "HOST:PORT"; empty for a switch
@@ -73,8 +71,6 @@ class Settings {
   Setting& add_path(std::string key, std::filesystem::path& target);
   Setting& add_duration(std::string key, std::chrono::milliseconds& target,
                         std::chrono::milliseconds min = std::chrono::milliseconds(1));
-  // A duration after which data is deleted.
-  Setting& add_retention(std::string key, std::chrono::milliseconds& target);
   // HOST:PORT, ":PORT" for all interfaces, "PORT" for loopback, or "off", which empties the target.
   Setting& add_address(std::string key, std::string& target);
 
@@ -126,9 +122,6 @@ class Settings {
   // Whether any source has set the key.
   bool is_given(const std::string& key) const { return typed_.contains(key); }
 
-  // How each ambiguous value was read, by key.
-  const std::map<std::string, std::string>& ambiguities() const noexcept { return ambiguities_; }
-
   // The setting, or an entry of a map, as the user typed it and with its source.
   std::string describe(const std::string& key) const;
 
@@ -158,12 +151,10 @@ class Settings {
     return added;
   }
 
-  Result<void> set_checked(const Setting& setting, Value value);
   Result<bool> apply_variable(const std::string& name, const std::string& text);
   const Setting* find_field(const std::string& section, std::string word) const;
 
   std::deque<Setting> all_;
-  std::map<std::string, std::string> ambiguities_;
   std::map<std::string, std::pair<std::string, std::string>> typed_;  // name and source, by key
 };
 

@@ -20,31 +20,13 @@ Result<void> set_declared(stream::DeclaredTopic& topic, const std::string& name,
     (name == "replicas" ? topic.replicas : topic.partitions) = static_cast<std::int32_t>(*count);
     return {};
   }
-  if (name.ends_with(".ms")) {
-    const Readings readings = duration_readings(given, use_of_topic_setting(name));
-    if (!readings.conventional)
-      return bad_value(given, fmt::format("is ambiguous, so write {} or {}",
-                                          readings.all[0].spelling, readings.all[1].spelling));
-  }
   auto text = topic_setting_text(name, given);
   if (!text) return text.error();
   topic.settings[name] = *std::move(text);
   return {};
 }
 
-void note_dropped(const std::string& name, const stream::DeclaredTopic& earlier,
-                  const stream::DeclaredTopic& later, DroppedDeclarations& dropped) {
-  if (earlier.partitions > 0 && later.partitions <= 0)
-    dropped.emplace_back(name, fmt::format("partitions={}", earlier.partitions));
-  if (earlier.replicas > 0 && later.replicas <= 0)
-    dropped.emplace_back(name, fmt::format("replicas={}", earlier.replicas));
-  for (const auto& [setting, value] : earlier.settings)
-    if (!later.settings.contains(setting))
-      dropped.emplace_back(name, fmt::format("{}={}", setting, value));
-}
-
-Result<void> add_declaration(stream::DeclaredTopics& topics, DroppedDeclarations& dropped,
-                             const std::string& declaration) {
+Result<void> add_declaration(stream::DeclaredTopics& topics, const std::string& declaration) {
   const auto refuse = [&](const std::string& why) {
     return bad_value(declaration, "is not NAME[:PARTITIONS[:REPLICAS]][:SETTING=VALUE]...: " + why +
                                       "; topics are separated by ';'");
@@ -52,7 +34,7 @@ Result<void> add_declaration(stream::DeclaredTopics& topics, DroppedDeclarations
   std::istringstream parts(declaration);
   std::string name;
   std::getline(parts, name, ':');
-  stream::DeclaredTopic topic;
+  stream::DeclaredTopic& topic = topics[without_blanks(name)];
   std::string part;
   bool has_setting = false;
   for (int place = 0; std::getline(parts, part, ':'); ++place) {
@@ -67,9 +49,6 @@ Result<void> add_declaration(stream::DeclaredTopics& topics, DroppedDeclarations
                                   without_blanks(part.substr(equals + 1)));
     if (!set) return refuse(set.error().context());
   }
-  name = without_blanks(name);
-  note_dropped(name, topics[name], topic, dropped);
-  topics[name] = std::move(topic);
   return {};
 }
 
@@ -86,7 +65,7 @@ Result<std::string> topic_setting_text(const std::string& name, const std::strin
   std::string text = normalized(given);
   if (text.find_first_not_of("-0123456789") == std::string::npos) return text;
   if (name.ends_with(".ms"))
-    return parse_duration(text, std::chrono::milliseconds(1)).transform([](auto duration) {
+    return parse_duration(given, std::chrono::milliseconds(1)).transform([](auto duration) {
       return std::to_string(duration.count());
     });
   if (name.ends_with(".bytes"))
@@ -94,11 +73,10 @@ Result<std::string> topic_setting_text(const std::string& name, const std::strin
   return given;
 }
 
-void add_topic_declarations(Settings& settings, stream::DeclaredTopics& topics,
-                            DroppedDeclarations& dropped) {
-  const auto set = [&topics, &dropped](const Value& value) -> Result<void> {
+void add_topic_declarations(Settings& settings, stream::DeclaredTopics& topics) {
+  const auto set = [&topics](const Value& value) -> Result<void> {
     for (const std::string& item : items_of(value))
-      if (auto added = add_declaration(topics, dropped, item); !added) return added;
+      if (auto added = add_declaration(topics, item); !added) return added;
     return {};
   };
   const auto get = [&topics] {

@@ -106,30 +106,38 @@ class Queues(QueueTest):
         self.assertEqual(process.returncode, 0, errors)
         return output, errors
 
-    def test_doubtful_flags_keep_their_meaning_with_a_warning(self):
-        _, errors = self.warnings("queue create NAME --backoff 1000 --lock 1min")
-        self.assertEqual(errors.count("warning"), 1)
-        self.assertIn("--backoff '1000' is read as 16 minutes 40 seconds", errors)
-        self.assertIn("--no-dead-letters", self.warnings("queue alter NAME --dead-letters none")[1])
-        self.assertEqual(self.call("GET", self.queue)["dead_letter_topic"], "none")
-        self.varve("queue alter NAME --no-dead-letters")
-        self.assertIsNone(self.call("GET", self.queue)["dead_letter_topic"])
-        self.produce(self.name, ["a"])
-        output, errors = self.warnings("queue work NAME echo --max 1 word")
-        self.assertEqual(output, "word\n")
-        self.assertIn("varve has taken --max, --timeout, which 'echo' does not get", errors)
+    def test_doubtful_flags_are_refused(self):
+        for flags, advice in (("--backoff 1000", "1000ms"), ("--lock 30", "30s"),
+                              ("--dead-letters none", "--no-dead-letters")):
+            self.assertIn(advice, self.varve("queue create NAME " + flags, status=2))
+        self.call("GET", self.queue, status=404)
 
-    def test_a_job_gets_a_line_break_and_the_password_on_request(self):
+    def test_a_command_gets_its_words_unchanged(self):
         self.varve("queue create NAME")
-        self.produce(self.name, ["a", "b", "c\n"])
-        loop = ("sh", "-c", 'while read -r job; do echo "$job$VARVE_PASSWORD"; done')
-        output, errors = self.warnings("queue work NAME --max 1", *loop)
-        self.assertEqual((output, "--newline" in errors, "--hide-password" in errors),
-                         ("", True, True))
-        self.assertEqual(self.warnings("queue work NAME --max 1 --newline --keep-password", *loop),
-                         ("badmin secret\n", ""))
-        self.assertEqual(self.warnings("queue work NAME --newline --hide-password", *loop),
-                         ("c\n", ""))
+        words = "-f --max 1 1 [a,b] {} %% ++ -- queue list -h --version".split()
+        for flags in ("--max 1", "--max 1 --", f"--max=1 -fb {self.server.address}"):
+            self.produce(self.name, ["a"])
+            seen = self.varve(f"queue work NAME {flags} printf <%s> " + " ".join(words), "")
+            self.assertEqual(seen, "".join(
+                f"<{word}>" for word in [*words, "--timeout", "1min", "--", ""]))
+
+    def test_a_line_of_text_gets_its_line_break(self):
+        self.varve("queue create NAME")
+        jobs = ["\u00e9\tb", "", "a\n", "a\nb", "\x08a", {"base64": "/w=="}]
+        for flag, sizes in (("", "5 1 2 3 2 1"), ("--raw", "4 0 2 3 2 1"),
+                            ("--newline", "5 1 2 4 3 2")):
+            self.produce(self.name, jobs)
+            output, errors = self.warnings("queue work NAME " + flag, "wc", "-c")
+            self.assertEqual((output.split(), errors), (sizes.split(), ""))
+
+    def test_a_job_gets_secrets_only_on_request(self):
+        self.varve("queue create NAME")
+        secrets = {"VARVE_" + name: "a secret" for name in (
+            "NEW_PASSWORD", "AUTH_ADMIN_PASSWORD", "AUTH_USERS_ANA", "TRACING_HEADERS_KEY")}
+        for flag, count in (("", 0), ("--hide-password", 0), ("--keep-password", 5)):
+            self.produce(self.name, ["a"])
+            seen = self.varve("queue work NAME " + flag, "env", **secrets)
+            self.assertEqual((seen.count(" secret\n"), "VARVE_USER=admin" in seen), (count, True))
 
     def test_a_worker_says_when_a_job_ends_for_good(self):
         self.varve("queue create NAME --deliveries 2")
@@ -176,7 +184,7 @@ class Queues(QueueTest):
         self.produce(self.name, ["a"])
         self.produce(self.name + "-more", ["b"])
         wait_until(lambda: self.jobs() == [2, 0, 0, 0], "the new topics")
-        self.assertEqual(sorted(self.varve("queue work NAME", "cat")), ["a", "b"])
+        self.assertEqual(sorted(self.varve("queue work NAME", "cat").split()), ["a", "b"])
         self.call("DELETE", "/v1/groups/" + self.name, status=204)
         self.varve("queue create NAME")
         self.assertIn(BACKOFF, self.varve("queue describe NAME"))
@@ -225,9 +233,9 @@ class Queues(QueueTest):
                       lambda: reset_over_http({"to": "offset", "offset": 1})):
             self.call("DELETE", group, status=204)
             reset()
-            self.assertEqual(self.varve("queue work NAME", "cat"), "bc")
+            self.assertEqual(self.varve("queue work NAME", "cat"), "b\nc\n")
         reset_over_http({"to": "shift", "shift": -1})
-        self.assertEqual(self.varve("queue work NAME", "cat"), "c")
+        self.assertEqual(self.varve("queue work NAME", "cat"), "c\n")
         self.assertEqual(self.audited()[-1], ("reset_group", f"{self.name}/0=2"))
 
     def test_a_letter_returns_once_as_it_was(self):

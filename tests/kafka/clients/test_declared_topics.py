@@ -24,12 +24,14 @@ class DeclaredTopics(unittest.TestCase):
             self.assertEqual([one["setting"] for one in server.events("declared_topic_differs")],
                              ["partitions", "retention.ms"])
 
-    def test_a_second_declaration_names_what_it_drops(self):
+    def test_a_second_declaration_changes_only_what_it_names(self):
         first = "a:3:cleanup.policy=compact:retention.ms=1"
         with Server(arguments=["--topic", first, "--topic", "a:6:retention.ms=2"]) as server:
-            self.assertEqual([(one["topic"], one["setting"])
-                              for one in server.events("declared_setting_dropped")],
-                             [("a", "cleanup.policy=compact")])
+            admin = make_admin(server.address)
+            [settings] = results(admin.describe_configs([ConfigResource("topic", "a")]))
+            self.assertEqual([settings[name].value for name in ("cleanup.policy", "retention.ms")],
+                             ["compact", "2"])
+            self.assertEqual(len(admin.list_topics(timeout=TIMEOUT).topics["a"].partitions), 6)
 
     def test_a_deleted_one_returns_with_its_declaration(self):
         with Server(arguments=["--topic", "a:2:retention.ms=7d"]) as server:

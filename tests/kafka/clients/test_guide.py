@@ -29,12 +29,12 @@ class Debian(clients_guide.Guide):
     def test_the_shell_worker(self):
         self.check_worker("A shell worker")
 
-    def test_a_job_has_no_line_end_and_no_headers(self):
+    def test_a_job_is_a_line_and_has_no_headers(self):
         self.enter("varve queue create notes >/dev/null; "
                    "echo text | varve produce notes -k 7 --header trace=header-value", "0\t0\n")
         self.enter("varve queue work notes -- "
                    "sh -c 'cat; env | grep -e ^VARVE_JOB -e header-value | sort'",
-                   "textVARVE_JOB_DELIVERY=1\nVARVE_JOB_KEY=7\nVARVE_JOB_OFFSET=0\n"
+                   "text\nVARVE_JOB_DELIVERY=1\nVARVE_JOB_KEY=7\nVARVE_JOB_OFFSET=0\n"
                    "VARVE_JOB_PARTITION=0\nVARVE_JOB_TOPIC=notes\n")
 
 
