@@ -5,12 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "varve/stream/options.hpp"
-
 namespace varve::inline v0::stream {
 
-// Whether `config` itself has an age or a size above which records are deleted.
-inline bool has_retention_limit(const TopicConfig& config) {
+// Whether the map `config` has an age or a size above which records are deleted.
+inline bool has_retention_limit(const auto& config) {
   const auto is_limit = [&config](const char* name) {
     const auto found = config.find(name);
     return found != config.end() && found->second.find('-') == std::string::npos;
@@ -25,7 +23,7 @@ inline bool policy_deletes(std::string_view policy) {
 
 // Adds compaction to `policy`. A retention that applies stays if it is in `own`, the topic's own
 // settings. The broker's default does not: it would delete the latest record of each key.
-inline std::string with_compaction(std::string_view policy, const TopicConfig& own) {
+inline std::string with_compaction(std::string_view policy, const auto& own) {
   if (policy.find("compact") != std::string_view::npos) return std::string(policy);
   return policy_deletes(policy) && has_retention_limit(own) ? "compact,delete" : "compact";
 }
