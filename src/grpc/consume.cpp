@@ -121,7 +121,14 @@ class Reading : public std::enable_shared_from_this<Reading> {
     if (call_.find_topic(Operation::read, partition_.topic)->id != topic_->id)
       throw to_failure({stream::Errc::unknown_topic_id, "the topic was deleted"}, "topic");
     const bool of_offset = fetched.status.code == stream::Errc::offset_out_of_range;
-    if (std::exchange(at_committed_, false) && of_offset) return seek();
+    if (std::exchange(at_committed_, false) && of_offset) {
+      if (request_.from_case() != v1::ConsumeRequest::FROM_NOT_SET) return seek();
+      throw to_failure({fetched.status.code,
+                        fmt::format("the committed offset {} is not in the partition; commit one "
+                                    "that is, or set the position at which to continue",
+                                    offset_)},
+                       "group");
+    }
     require_ok(fetched.status, of_offset ? "offset" : "topic");
     const v1::ConsumeResponse page = make_page(std::move(fetched));
     // Records in an object store, or after aborted ones, take another fetch.

@@ -54,12 +54,28 @@ Json Failure::to_json() const {
   Json error = {{"code", code}, {"message", message}};
   if (!field.empty()) error["field"] = field;
   if (!remedy.empty()) error["remedy"] = remedy;
+  if (bounds) {
+    error["partition"] = bounds->partition;
+    error["start_offset"] = bounds->start;
+    error["end_offset"] = bounds->end;
+  }
   return {{"error", std::move(error)}};
 }
 
 Failure invalid_field(std::string_view field, std::string_view why) {
   return {400, "invalid_request", fmt::format("{} {}", in_quotes(field), why),
           std::string(field.substr(0, 255))};
+}
+
+Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds) {
+  Failure failure({stream::Errc::offset_out_of_range,
+                   fmt::format("partition {} has the offsets [{}, {}), so {} {}", bounds.partition,
+                               bounds.start, bounds.end, offset,
+                               offset < bounds.start ? "was deleted" : "is beyond its end")},
+                  "from");
+  failure.bounds = bounds;
+  failure.advise("read from an offset in that range, or with from=start or from=end");
+  return failure;
 }
 
 void require_ok(const stream::Status& status) {

@@ -1,7 +1,9 @@
 // Failure: why a request is refused. Handlers throw it, and Call turns it into the reply.
 #pragma once
 
+#include <cstdint>
 #include <exception>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -12,6 +14,13 @@
 namespace varve::inline v0::http {
 
 using json_form::Json;
+
+// The offsets that a read of a partition can return.
+struct PartitionBounds {
+  std::int32_t partition = 0;
+  std::int64_t start = 0;
+  std::int64_t end = 0;
+};
 
 struct Failure : std::exception {
   Failure(unsigned http_status, std::string name, std::string text, std::string at = {})
@@ -26,7 +35,7 @@ struct Failure : std::exception {
   // Appends "; " and `advice` to the message.
   void advise(std::string_view advice);
 
-  // {"error": {"code", "message", "field", "remedy"}}
+  // {"error": {"code", "message", "field", "remedy"}}, with the members of `bounds`
   Json to_json() const;
 
   unsigned status = 500;
@@ -34,10 +43,14 @@ struct Failure : std::exception {
   std::string message{};
   std::string field{};   // the parameter, header or JSON field at fault, if there is one
   std::string remedy{};  // the end of the message, if advise() has added it
+  std::optional<PartitionBounds> bounds{};
 };
 
 // Status 400, with the message "FIELD WHY".
 Failure invalid_field(std::string_view field, std::string_view why);
+
+// Status 416, for the parameter `from`.
+Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds);
 
 // Throws a Failure unless the status is ok.
 void require_ok(const stream::Status& status);

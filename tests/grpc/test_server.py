@@ -152,6 +152,8 @@ class Records(GrpcTest):
         self.assertEqual(list(self.client.FetchOffsets(group="g").offsets), [offset])
         self.assertEqual(offsets(self.client.Consume(topic=self.topic, group="g")), [2])
         self.client.CommitOffsets(group="g", offsets=[{"topic": self.topic, "offset": 99}])
+        self.assert_status("OUT_OF_RANGE", "group", self.client.Consume, topic=self.topic,
+                           group="g")
         page = self.client.Consume(topic=self.topic, group="g", offset=1)
         self.assertEqual(offsets(page), [1, 2])
 

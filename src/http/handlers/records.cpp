@@ -19,8 +19,8 @@ using Cursors = std::vector<EventStream::Cursor>;
 
 // The parameter `from`.
 struct From {
-  enum class Kind : std::uint8_t { offset, before_end, time };
-  Kind kind = Kind::offset;
+  enum class Kind : std::uint8_t { start, offset, before_end, time };
+  Kind kind = Kind::start;
   std::int64_t value = 0;
 };
 
@@ -90,7 +90,19 @@ void seek_time(Exchange& exchange, const std::string& topic, std::int64_t time, 
   }
 }
 
-// Finds where `from` is in each partition. An offset outside a partition becomes its start or end.
+// For a time, it is the end. An offset that an open transaction still hides is valid.
+std::int64_t offset_in(const PartitionBounds& bounds, std::int64_t high_watermark, From from) {
+  if (from.kind == From::Kind::start) return bounds.start;
+  if (from.kind != From::Kind::offset) {
+    const std::int64_t back = from.kind == From::Kind::before_end ? from.value : 0;
+    return std::max(bounds.end - back, bounds.start);
+  }
+  if (from.value < bounds.start || from.value > high_watermark)
+    throw outside_partition(from.value, bounds);
+  return from.value;
+}
+
+// Finds where `from` is in each partition. An offset outside one is an error.
 void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, From from,
             const std::function<void(Cursors)>& next) {
   using Described = std::vector<stream::PartitionDescription>;
@@ -100,9 +112,8 @@ void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, 
     for (const stream::PartitionDescription& one : all) {
       require_ok(one.status);
       const std::int64_t end = committed ? one.last_stable_offset : one.high_watermark;
-      std::int64_t offset = from.kind == From::Kind::offset ? std::min(from.value, end) : end;
-      if (from.kind == From::Kind::before_end) offset -= from.value;
-      offset = std::max(offset, one.log_start_offset);
+      const std::int64_t offset =
+          offset_in({one.id.partition, one.log_start_offset, end}, one.high_watermark, from);
       cursors.push_back({one.id.partition, offset, offset < end, false, end});
     }
     if (from.kind != From::Kind::time) return next(std::move(cursors));
@@ -188,7 +199,10 @@ void tail(Exchange& exchange, bool whole_topic) {
   locate(exchange, std::move(partitions), resumed.empty() ? from : From(), located);
 }
 
-void send_page(Exchange& exchange, const Page& page) {
+void send_page(Exchange& exchange, std::int32_t partition, const Page& page) {
+  // Retention may have overtaken the read.
+  if (page.status.code == stream::Errc::offset_out_of_range && page.next_offset < page.start_offset)
+    throw outside_partition(page.next_offset, {partition, page.start_offset, page.end_offset});
   require_ok(page.status);
   std::string body = R"({"records":[)";
   append_elements(body, page);
@@ -266,9 +280,10 @@ void read_records(Exchange& exchange) {
   auto located = [&exchange, request](const Cursors& cursors) mutable {
     request.offset = cursors.front().next;
     request.end = std::max(request.end, request.offset);
-    exchange.context().pages->read(
-        request,
-        exchange.then<PagePtr>([&exchange](const PagePtr& page) { send_page(exchange, *page); }));
+    const auto send = [&exchange, partition = request.from.partition](const PagePtr& page) {
+      send_page(exchange, partition, *page);
+    };
+    exchange.context().pages->read(request, exchange.then<PagePtr>(send));
   };
   locate(exchange, {request.from}, parse_from(exchange, "start"), located);
 }
