@@ -32,6 +32,16 @@ struct KafkaShareRig : KafkaRig {
 
 }  // namespace
 
+TEST_CASE("kafka share sessions: without a coordinator, an acknowledgement can be repeated") {
+  KafkaShareRig rig;
+  REQUIRE(rig.client.call(rig.fetch("a", 0)).error == Code::none);
+  rig.broker.close().value();
+  const wire::ShareAcknowledgeRequest request{"g", "a", 1, false,
+                                              rig.fetch("a", 0, {{0, 1, {1}}}).topics};
+  CHECK(rig.client.call(request).topics.at(0).partitions.at(0).error ==
+        Code::coordinator_not_available);
+}
+
 TEST_CASE("kafka share sessions: requests out of turn and bad acknowledgements are refused") {
   KafkaShareRig rig;
   KafkaClient& client = rig.client;

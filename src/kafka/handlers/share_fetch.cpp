@@ -16,11 +16,19 @@ using ShareAnswers = std::map<ShareId, ShareAnswer>;
 // Clients repeat a failed share fetch at once.
 constexpr stream::Millis share_retry_pause{100};
 
-// Clients do not know that the coordinator is involved, and fail on codes that they do not expect.
+// A fetching client does not know that the coordinator is involved, and fails on its codes.
 Code share_partition_error(Code code) {
   if (code == Code::group_id_not_found) return Code::unknown_topic_or_partition;
   const bool moves = stream::is_retriable(code) && code != Code::storage_error;
   return moves ? Code::not_leader_or_follower : partition_error(code);
+}
+
+// Clients repeat an acknowledgement after this code, but give it up after a change of the leader.
+Code share_acknowledge_error(Code code) {
+  const bool is_gone = code == Code::unknown_topic_or_partition || code == Code::unknown_topic_id;
+  const Code error = share_partition_error(code);
+  return error == Code::not_leader_or_follower && !is_gone ? Code::coordinator_not_available
+                                                           : error;
 }
 
 Code authorize_share(const Call& call, const ShareId& id) {
@@ -85,7 +93,7 @@ void acknowledge_shares(Call& call, const auto& request, stream::ShareSession& s
         ShareAnswers all = answers;
         for (std::size_t i = 0; i < sent.size(); ++i) {
           Code& error = all[sent[i]].acknowledge_error;
-          error = first_error(error, share_partition_error(result.items.at(i)));
+          error = first_error(error, share_acknowledge_error(result.items.at(i)));
         }
         next(std::move(all));
       });
