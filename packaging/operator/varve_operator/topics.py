@@ -7,6 +7,7 @@ from .outcome import Outcome, Resource
 
 FINALIZER = "varve.dev/delete-topic"
 PARTITIONS_MAX = 100_000
+NEW_TOPIC = {"partitions": 1, "replicas": 3}
 
 
 def topic_name(resource: Resource) -> str:
@@ -44,14 +45,10 @@ def refusal(resource: Resource, everyone: list[Resource], nodes: int) -> Outcome
     if not re.fullmatch(r"[A-Za-z0-9._][A-Za-z0-9._-]{0,248}", name):
         return Outcome("Invalid", "the topic name must be up to 249 letters, digits, '.', '_' and "
                        "'-', and not begin with '-'")
-    if not 1 <= spec["partitions"] <= PARTITIONS_MAX:
+    if not 1 <= spec.get("partitions", 1) <= PARTITIONS_MAX:
         return Outcome("Invalid", f"spec.partitions must be from 1 to {PARTITIONS_MAX}")
-    if not 1 <= spec["replicas"] <= nodes:
+    if not 1 <= spec.get("replicas", 1) <= nodes:
         return Outcome("Invalid", f"spec.replicas must be from 1 to {nodes}, the number of nodes")
-    for key in ("write.quorum", "min.insync.replicas"):
-        value = str(spec.get("config", {}).get(key, ""))
-        if value.isdecimal() and int(value) > spec["replicas"]:
-            return Outcome("Invalid", f"{key} is {value}, which is more than spec.replicas")
     rivals = [one for one in everyone if (managed(one) or claim(one)) == claim(resource)]
     owner = min(rivals, key=lambda one: (not managed(one), one["metadata"]["creationTimestamp"],
                                          one["metadata"]["name"]))
@@ -62,8 +59,14 @@ def refusal(resource: Resource, everyone: list[Resource], nodes: int) -> Outcome
 
 def reconcile_topic(resource: Resource, existing: Row | None, broker: Broker) -> Outcome:
     """`existing` is the topic's row of `varve topic list`. refusal() has accepted the resource."""
-    spec, name = resource["spec"], topic_name(resource)
+    name = topic_name(resource)
+    # A count that the resource does not name stays as it is.
+    spec = {**{key: (existing or NEW_TOPIC)[key] for key in NEW_TOPIC}, **resource["spec"]}
     config = spec.get("config", {})
+    for key in ("write.quorum", "min.insync.replicas"):
+        value = str(config.get(key, ""))
+        if value.isdecimal() and int(value) > spec["replicas"]:
+            return Outcome("Invalid", f"{key} is {value}, which is more than spec.replicas")
     flags = [f"--partitions={spec['partitions']}",
              *(f"--config={key}={value}" for key, value in config.items())]
     if existing is None:

@@ -192,7 +192,11 @@ class Kubernetes(unittest.TestCase):
         self.assertEqual((len(topic["partitions"]), topic["replication_factor"], topic["configs"]),
                          (2, 2, {"retention.ms": "604800000"}))
         self.client("produce", "orders", text=RECORDS)
-        apply_topic("orders", partitions=3, config={"write.quorum": 3})
+        kubectl("delete", "varvetopic", "orders")
+        apply_topic("orders", config={"retention.ms": "7d"})  # takes it over, and names no count
+        topic = self.describe("orders")
+        self.assertEqual((len(topic["partitions"]), topic["replication_factor"]), (2, 2))
+        apply_topic("orders", partitions=3, replicas=3, config={"write.quorum": 3})
         wait_for(lambda: self.describe("orders")["replication_factor"] == 3, "a third replica")
         topic = self.describe("orders")
         self.assertEqual((len(topic["partitions"]), topic["configs"]), (3, {"write.quorum": "3"}))

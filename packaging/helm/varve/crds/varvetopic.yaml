@@ -34,12 +34,10 @@ spec:
                   description: By default the name of this resource. It cannot be changed.
                 partitions:
                   type: integer
-                  default: 1
-                  description: It can only grow.
+                  description: It can only grow. If absent, an existing topic keeps its count.
                 replicas:
                   type: integer
-                  default: 3
-                  description: The replication factor.
+                  description: The replication factor. If absent, an existing topic keeps its own.
                 config:
                   type: object
                   additionalProperties: {x-kubernetes-preserve-unknown-fields: true}  # also true, 0.5
