@@ -356,7 +356,8 @@ TEST_CASE("snapshots: one old copy and one stopped node destroy no record", "[cl
   }
 }
 
-TEST_CASE("snapshots: records that a leader overwrites are saved", "[cluster][history]") {
+TEST_CASE("snapshots: records that a leader overwrites are saved until their topic is deleted",
+          "[cluster][history]") {
   SnapshotSite site(3, {{1, 2, 3}});
   TestCluster& nodes = site.nodes;
   nodes.stop_all();
@@ -377,11 +378,18 @@ TEST_CASE("snapshots: records that a leader overwrites are saved", "[cluster][hi
   site.append("c");
   nodes.start({1});
   REQUIRE(comes_true([&] { return site.events("records_overwritten") == 1; }));
-  nodes.stop_all();
-  const Log saved = Log::open(nodes.node(1).directory / "_overwritten").value();
-  Strings found;
-  for (const RecordView& record : saved.reader({})) found.emplace_back(text(*record.value));
-  CHECK(found == Strings{"b"});
+  const auto saved = [&] {
+    const Log log =
+        Log::open(nodes.node(1).directory / "_overwritten", {.access = Access::read_only}).value();
+    Strings found;
+    for (const RecordView& record : log.reader(log.start_offset()))
+      found.emplace_back(text(*record.value));
+    return found;
+  };
+  CHECK(saved() == Strings{"b"});
+  nodes[2].remove_topic("t").value();
+  REQUIRE(comes_true([&] { return nodes.node(1).events->count("replica_deleted") == 1; }));
+  CHECK(saved().empty());
 }
 
 TEST_CASE("snapshots: their records and messages keep their encoding", "[formats]") {

@@ -20,14 +20,18 @@ class OverwrittenRecords {
   void resume() { (void)open(false); }
   // While nothing changes the replica. A failure is logged, because replication must go on.
   void save(const LocalReplica& replica, OffsetRange offsets);
+  // Erases the records of a replica whose topic was deleted. After a failure, retention does that.
+  void erase(const LocalReplica& replica);
   // After all replicas.
   void close();
 
  private:
   Result<std::shared_ptr<Log>> open(bool creates);
   Result<void> copy(const LocalReplica& replica, OffsetRange offsets);
+  Result<void> rewrite_without(const std::string& folder);
 
   stream::Context& context_;
+  std::mutex writing_;  // before `mutex_`
   std::mutex mutex_;
   std::shared_ptr<Log> log_;
 };

@@ -195,6 +195,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
       why = {RetireReason::unlisted,
              "the cluster does not list it, but the metadata that this node has kept may"};
     VARVE_TRY(collector_.retire(record, why));
+    if (why.reason == RetireReason::deleted) core_.overwritten.erase(record);
     return core_.local.erase(record.group);
   };
   run(group, slot, erase, [this, record](Slot& done) {
