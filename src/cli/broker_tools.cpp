@@ -53,8 +53,8 @@ void warn_of_omissions(const std::filesystem::path& directory, const Omissions& 
   if (all.empty()) return;
   complain(fmt::format(
       "warning: {} {} records of {} tiered partition(s) that are only in the object store, where "
-      "retention or a deletion can remove them; 'varve backup --include-archived' takes a complete "
-      "backup of a running broker",
+      "retention or a deletion can remove them; a backup of the running broker without "
+      "--exclude-archived is complete",
       directory.string(), all.front().is_certain ? "lacks" : "may lack", all.size()));
 }
 

@@ -364,12 +364,13 @@ TEST_CASE("backup: only what the previous one lacks is transferred, from any rep
   CHECK(source.received > 1'000'000);
   const bool is_single = source.nodes.size() == 1;
   if (!is_single) source.nodes.stop(source.nodes.leader("t"));
-  source.options.share = !is_single || GENERATE(true, false);
+  const bool links = !is_single || GENERATE(true, false);
+  if (links) source.options.share = true;
   source.produce(stream::batch_of({values.emplace_back("new")})).status.result().value();
   source.back_up(BackupAction::prepare, "t", [&] { source.fill("t", 'b'); }).value();
   CHECK(source.received < 200'000);
   CHECK(std::filesystem::hard_link_count(source.first_segment(source.to)) ==
-        (is_single && source.options.share ? 2 : 1));
+        (is_single && links ? 2 : 1));
   std::filesystem::remove_all(source.options.previous);
   CHECK((BackupCopy(source.to).read() == values));
 }
@@ -433,8 +434,8 @@ TEST_CASE("backup: a broker of release 0.2 gets no step that it does not know") 
     }
     return stream::encode_backup(response);
   };
-  CHECK(code_of(stream::backup_through(channel, source.to, {.include_archived = true})) ==
-        stream::Errc::unsupported_version);
+  CHECK(code_of(stream::backup_through(channel, source.to)) == stream::Errc::unsupported_version);
+  source.options.include_archived = false;
   stream::backup_through(channel, source.to, source.options).value();
   CHECK((BackupCopy(source.to).read() == values));
 }

@@ -109,7 +109,7 @@ TEST_CASE("upgrade: a backup is restored at its level", "[upgrade]") {
     const auto channel = [&](const std::string& request) {
       return stream::answer_backup(nodes[1], request);
     };
-    stream::backup_through(channel, root.path() / "backup").value();
+    stream::backup_through(channel, root.path() / "backup", {.include_archived = false}).value();
   }
   TestCluster restored(1);
   TestCluster::Node& only = restored.node(1);

@@ -53,7 +53,7 @@ bool outrun_backup(Scene& scene) {
   World& world = scene.world;
   std::optional<bool> was_written;
   bool was_copied = false;
-  stream::BackupOptions options{.time_percent = 100};
+  stream::BackupOptions options{.time_percent = 100, .include_archived = false};
   options.progress = [&](std::uint64_t, std::uint64_t) {
     if (!was_written) was_written = write_flood(world, 300ms);
   };

@@ -10,7 +10,7 @@
 namespace varve::test {
 namespace {
 
-stream::BackupOptions with_archived() { return {.time_percent = 100, .include_archived = true}; }
+stream::BackupOptions with_archived() { return {.time_percent = 100}; }
 
 TEST_CASE("backup: archived records are restored without their objects", "[tier]") {
   Site site(GENERATE(1, 3));
@@ -32,6 +32,7 @@ TEST_CASE("backup: archived records are restored without their objects", "[tier]
   stream::backup(site.broker(), root.path() / "old", options).value();
   values = values + site.write("last", 20);
   options.previous = root.path() / "old";
+  options.share = true;
   const auto backup = root.path() / "new";
   stream::backup(site.broker(), backup, options).value();
   const auto folder = backup / site.folder(1).filename();
@@ -72,7 +73,7 @@ TEST_CASE("backup: an unreadable archive fails only a backup that includes it", 
   options.retry_time = 500ms;
   CHECK(cluster::fails_with(stream::backup(site.broker(), to.path(), options), "archive"));
   CHECK(std::filesystem::is_empty(to.path()));
-  CHECK(stream::backup(site.broker(), to.path()).has_value());
+  CHECK(stream::backup(site.broker(), to.path(), {.include_archived = false}).has_value());
 }
 
 TEST_CASE("backup: it says which archived records it lacks, also after a restore", "[tier]") {
@@ -88,7 +89,9 @@ TEST_CASE("backup: it says which archived records it lacks, also after a restore
   stream::backup(site.broker(), root.path() / "whole", with_archived()).value();
   CHECK(lacked("whole").empty());
 
-  stream::backup(site.broker(), root.path() / "part", {.time_percent = 100}).value();
+  stream::backup(site.broker(), root.path() / "part",
+                 {.time_percent = 100, .include_archived = false})
+      .value();
   const std::string folder = site.folder(1).filename();
   const Offset start = Log::open(root.path() / "part" / folder, {.access = Access::read_only})
                            .value()

@@ -37,12 +37,19 @@ class Holds(GatewayTest):
         self.assertIn("node 7 is not among", missing.stderr)
 
     def test_backup_verify_and_restore_say_what_is_left_out(self):
-        for name, flags in [("part", []), ("whole", ["--include-archived"])]:
+        for name, flags in [("part", ["--exclude-archived"]), ("whole", [])]:
             backup = self.root / name
             for result in [varve("backup", "-b", self.server.address, backup, *flags),
                            varve("verify", backup), varve("restore", backup, f"{backup}-data")]:
-                self.assertEqual("the archived offsets [0, " in result.stdout, not flags)
-                self.assertEqual("--include-archived" in result.stderr, not flags)
+                self.assertEqual("the archived offsets [0, " in result.stdout, bool(flags))
+                self.assertEqual("--exclude-archived" in result.stderr, bool(flags))
+
+    def test_the_backup_of_a_stopped_broker_fails_if_it_lacks_archived_records(self):
+        self.server.stop()
+        failed = varve("backup", self.server.directory, self.root / "failed", check=False)
+        self.assertEqual(failed.returncode, 3)
+        self.assertIn("is not a complete backup", failed.stderr)
+        varve("backup", self.server.directory, self.root / "part", "--exclude-archived")
 
 
 if __name__ == "__main__":

@@ -42,12 +42,12 @@ struct BackupOptions {
   // transferred again. The new backup is complete without it. While a node has a release before
   // 0.3, all records are transferred.
   std::filesystem::path previous{};
-  // Hard-link unchanged segments of `previous` where possible. Both backups then share their bytes,
-  // owner and mode, so damage to one is damage to both.
-  bool share = true;
+  // Hard-link unchanged segments of `previous` where possible, instead of copying them. Both backups
+  // then share their bytes, owner and mode, so damage to one is damage to both.
+  bool share = false;
   // Also copy the records of tiered topics that are only in the object store. Objects that `previous`
-  // has are not read again. Without it, backup_omissions() says what the backup lacks.
-  bool include_archived = false;
+  // has are not read again. If it is cleared, backup_omissions() says what the backup lacks.
+  bool include_archived = true;
   // After an error, leave what was copied in the target, so that the next call continues with it.
   bool keep_incomplete = false;
 };

@@ -61,7 +61,7 @@ Exit back_up_running(const CopyCommand& command, const Connection& connection,
     options.progress = [&](std::uint64_t done, std::uint64_t) { line.update(done); };
     options.is_cancelled = [&] { return stop.requested(); };
     options.directory = command.from;
-    options.share = !command.copy;
+    options.share = options.share && !command.copy;
     return stream::backup_through(std::ref(channel), command.to, options);
   }();
   if (report)
@@ -71,26 +71,52 @@ Exit back_up_running(const CopyCommand& command, const Connection& connection,
   return is_remote ? fail_request(report.error()) : fail(report.error());
 }
 
+// Only a running broker can read its object store.
+Exit back_up_stopped(const CopyCommand& command, bool include_archived) {
+  const Exit exit = run_backup(command);
+  if (exit != Exit::ok || !include_archived ||
+      stream::directory_kind(command.to) != stream::DirectoryKind::broker)
+    return exit;
+  const auto omissions = stream::backup_omissions(command.to);
+  if (!omissions) return fail(omissions.error());
+  if (omissions->empty()) return exit;
+  complain(command.to.string() +
+           " is not a complete backup; start the broker and back it up, or accept that with "
+           "--exclude-archived");
+  return Exit::error;
+}
+
 }  // namespace
 
 void on_backup(Command& command, CopyCommand& copy) {
   const ConnectionFlags& flags = ConnectionFlags::add_to(command);
   auto& options = command.state<stream::BackupOptions>();
-  command.option("--previous", "DIR", options.previous,
-                 "An earlier backup of the running broker; transfer only what it lacks");
-  command.flag("--include-archived", options.include_archived,
-               "Also copy the running broker's records that are only in its object store");
+  const Flag previous =
+      command.option("--previous", "DIR", options.previous,
+                     "An earlier backup of the running broker; transfer only what it lacks");
+  command
+      .flag(
+          "--link", options.share,
+          "Hard-link the unchanged segments of --previous; damage to one backup then affects both")
+      .needs(previous);
+  auto& excludes_archived = command.state<bool>();
+  const Flag included = command.flag("--include-archived", options.include_archived,
+                                     "Copy a broker's archived records (the default)");
+  command
+      .flag("--exclude-archived", excludes_archived,
+            "Leave out a broker's records that are only in its object store")
+      .excludes(included);
   command.flag("--keep-incomplete", options.keep_incomplete,
                "If the backup of a running broker fails or is stopped, keep TO, so that the same "
                "command continues it");
-  command.on_run([&copy, &flags, &options] {
+  command.on_run([&copy, &flags, &options, &excludes_archived] {
+    options.include_archived = !excludes_archived;
     if (copy.to.empty() && flags.selects_broker()) {
       std::swap(copy.from, copy.to);
     } else if (copy.to.empty() || !stream::is_broker_running(copy.from)) {
-      if (copy.to.empty() || (options.previous.empty() && !options.include_archived))
-        return run_backup(copy);
-      complain("no broker runs in " + copy.from.string() +
-               "; start it, or leave out --previous and --include-archived");
+      if (copy.to.empty() || options.previous.empty())
+        return back_up_stopped(copy, options.include_archived);
+      complain("no broker runs in " + copy.from.string() + "; start it, or leave out --previous");
       return Exit::usage;
     }
     const Result<Connection> connection = flags.resolve();

@@ -96,7 +96,7 @@ class BackupAttempt {
     if (options_.include_archived && !has_deltas_) {
       return Error(Errc::unsupported_version,
                    "not all nodes are known to support backups of archived records; upgrade them, "
-                   "or leave out archived records");
+                   "or give --exclude-archived (clear BackupOptions::include_archived)");
     }
     archive_starts_.clear();
     return hold(listed.partitions);
