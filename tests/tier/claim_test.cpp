@@ -135,6 +135,69 @@ TEST_CASE("claim: a rehearsal reads the original's objects, and changes none", "
   CHECK(comes_true([&] { return site.metric(&stream::TierMetrics::failing) == 0; }));
 }
 
+TEST_CASE("claim: a disk snapshot beside its running original changes no object", "[tier]") {
+  const std::int32_t size = GENERATE(1, 3);
+  Site site(size);
+  site.stop_claiming();
+  site.create();
+  site.write("some", 80);
+  site.await_trimmed();
+  REQUIRE(comes_true([&] { return sign_in(*site.store).has_value(); }));
+  site.stop();
+  // A start on the same directories is what a snapshot looks like. This thread is the original.
+  const std::jthread original([&, sign = *sign_in(*site.store)](const auto& stop) mutable {
+    for (sign.nonce = 0; !stop.stop_requested(); ++sign.nonce) {
+      (void)sign.write(*site.store, {});
+      std::this_thread::sleep_for(100ms);
+    }
+  });
+  const Strings before = site.segments();
+  site.start();
+  site.write("more", 40);
+  site.broker().remove_topic("t").value();
+  const std::string id = await_claim_id(site);
+  site.stop();
+  site.start();
+  CHECK(await_claim_id(site) == id);
+  CHECK(site.segments() == before);
+}
+
+TEST_CASE("claim: a start tells a twin from its own nodes and from a late write", "[tier]") {
+  using Verdict = stream::TwinWatch::Verdict;
+  stream::SignOfLife sign{{1}, 0, 10s};
+  stream::TwinWatch watch(sign.owner);
+  stream::ClusterView view{.ready = true, .self = 1};
+  for (const std::int32_t id : {1, 2}) {
+    view.nodes.push_back({.id = id, .alive = true, .release = {"0.6.0"}});
+    view.nodes.back().boot = static_cast<std::uint64_t>(id) << 40;
+  }
+  stream::Clock::time_point now{};
+  const auto after = [&](std::chrono::seconds time, bool has_changed) {
+    now += time;
+    sign.nonce += has_changed ? 1 : 0;
+    return watch.observe(sign, now, now, &view);
+  };
+  CHECK(after(0s, false) == Verdict::undecided);
+  CHECK(after(20s, true) == Verdict::undecided);
+  CHECK(after(29s, false) == Verdict::undecided);
+  SECTION("the sign stands still") { CHECK(after(1s, false) == Verdict::alone); }
+  SECTION("another node writes it") {
+    view.self = 2;
+    sign.nonce = stream::SignOfLife::draw_nonce(&view);
+    view.self = 1;
+    CHECK(after(0s, false) == Verdict::alone);
+  }
+  SECTION("another node has release 0.5") {
+    view.nodes[1].release.version = "0.5.0";
+    CHECK(after(0s, true) == Verdict::alone);
+  }
+  SECTION("it keeps changing") {
+    view.nodes[1].alive = GENERATE(true, false);
+    CHECK(after(10s, true) == Verdict::undecided);
+    CHECK(after(10s, true) == (view.nodes[1].alive ? Verdict::twin : Verdict::suspected));
+  }
+}
+
 TEST_CASE("claim: the original only reads once its copy has the store", "[tier]") {
   Site original(1);
   original.stop_claiming();

@@ -43,7 +43,8 @@ struct NodeInfo {
   bool alive = false;
   std::size_t kept_copies = 0;  // see cluster::NodeDescription
   NodeCondition condition{};
-  NodeRelease release{};  // as last told
+  NodeRelease release{};   // as last told
+  std::uint64_t boot = 0;  // random for each of its starts; 0 until it was heard
 };
 
 // What one node knows of its cluster. Immutable; a change makes a new one.

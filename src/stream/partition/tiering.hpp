@@ -165,6 +165,7 @@ struct ClusterTierPorts {
   std::function<void(std::string topic, Done<Status>)> mark_tiered{};
   std::function<void(Done<Status>)> sync{};  // completes when this node has all earlier changes
   bool is_member = false;                    // it had joined its cluster before this start
+  std::function<ClusterViewPtr()> cluster{};
 };
 
 // The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of

@@ -11,7 +11,6 @@
 #include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "stream/transaction/restores.hpp"
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -209,9 +208,36 @@ Result<std::string> Bucket::check_owner(bool stores_binding) {
                           {{"store", store_.describe()}, {"claim_id", claim_}, {"remedy", advice}});
     }
   }
-  checked_id_ = id;
+  if (std::exchange(checked_id_, id) != id) {
+    twin_watch_.emplace(id);
+    is_alone_ = false;
+  }
   check_at_ = Clock::now() + (owns ? owner_check_interval : Millis(0));
   return claim_;
+}
+
+Result<bool> Bucket::is_only_owner(bool stores_binding, const ClusterView* cluster) {
+  using Verdict = TwinWatch::Verdict;
+  if (is_alone_ || !twin_watch_) return is_alone_;
+  const Clock::time_point asked = Clock::now();
+  const auto sign = SignOfLife::read(store_, context_.stop.get_token());
+  // A later release may have left it before a rollback.
+  if (!sign.has_value() && sign.error() != varve::Errc::unsupported_format) return sign.error();
+  const Verdict verdict =
+      twin_watch_->observe(sign.value_or(std::nullopt), asked, Clock::now(), cluster);
+  if (verdict == Verdict::alone) {
+    findings_.clear();
+  } else if (verdict != Verdict::undecided) {
+    findings_.set({{store_unclaimed,
+                    "a broker that this one does not hear uses its object store with the same "
+                    "identity, so this one only reads it, and its disk fills",
+                    "nothing in a rehearsal; otherwise reconnect the nodes, or stop the other"}});
+  }
+  if (verdict == Verdict::twin && stores_binding) {
+    VARVE_TRY(
+        context_.metadata->write({{restore_token_key(), new_restore_token(context_.broker)}}));
+  }
+  return is_alone_ = verdict == Verdict::alone;
 }
 
 // It names the claim only once the owner has been silent for as long as a claim would watch it.
@@ -232,9 +258,9 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
 }
 
 // One writer is enough, so a node writes only if no other has since it last looked.
-Result<void> Bucket::show_life(const std::stop_token& stop) {
+Result<void> Bucket::show_life(const std::stop_token& stop, const ClusterView* cluster) {
   std::unique_lock lock(owned_id_mutex_);
-  const SignOfLife next{owned_id_, static_cast<std::int64_t>(detail::random_bits(nullptr)),
+  const SignOfLife next{owned_id_, SignOfLife::draw_nonce(cluster),
                         SignOfLife::period_for(context_.broker.options.tier.interval)};
   lock.unlock();
   const auto found = SignOfLife::read(store_, stop).value_or(std::nullopt);

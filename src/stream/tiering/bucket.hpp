@@ -38,8 +38,12 @@ class Bucket {
   // `stores_binding`: it may write the metadata.
   Result<std::string> check_owner(bool stores_binding);
 
+  // After check_owner() has returned no ID: whether no other broker runs with the same identity.
+  // If one does and `stores_binding`, this broker becomes a copy that must claim the store.
+  Result<bool> is_only_owner(bool stores_binding, const ClusterView* cluster);
+
   // While the broker owns the store, call it once in each SignOfLife::period.
-  Result<void> show_life(const std::stop_token& stop);
+  Result<void> show_life(const std::stop_token& stop, const ClusterView* cluster);
 
   // Stores the descriptions of tiered topics that have changed, also after one is refused.
   Result<void> describe_topics(const std::vector<TopicPtr>& topics);
@@ -77,8 +81,10 @@ class Bucket {
   std::optional<SignOfLife> watched_;  // the owner's, as such a copy last saw it
   Clock::time_point watched_since_{};
   FindingSlot findings_{context_.broker.findings};
-  std::optional<SignOfLife> shown_;  // as show_life() last saw or wrote it
-  std::string url_;                  // where the broker last found its data
+  std::optional<TwinWatch> twin_watch_;  // for `checked_id_`
+  bool is_alone_ = false;                // likewise
+  std::optional<SignOfLife> shown_;      // as show_life() last saw or wrote it
+  std::string url_;                      // where the broker last found its data
   std::mutex owned_id_mutex_;
   Uuid owned_id_{};                            // for show_life()
   std::atomic<bool> may_be_displaced_{false};  // show_life() has found the sign of another owner

@@ -1,12 +1,13 @@
 #include "stream/tiering/sign_of_life.hpp"
 
+#include <charconv>
 #include <thread>
 
 #include <fmt/format.h>
 
-#include "stream/base/executor.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/tiering/store_owner.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -14,8 +15,33 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr std::string_view sign_magic = "VARVELIV";
+constexpr std::uint64_t writer_bits = 0xffff'ffff'0000'0000;
+// A write from before a crash can arrive late, so one change proves nothing.
+constexpr int changes_by_twin = 3;
+
+// Before 0.6, a node takes the store without watching, and its signs do not name it.
+bool owns_unchecked(const NodeInfo& node) {
+  const std::string& version = node.release.version;
+  int minor = 0;
+  return node.alive && version.starts_with("0.") &&
+         std::from_chars(version.data() + 2, version.data() + version.size(), minor).ec ==
+             std::errc() &&
+         minor < 6;
+}
+
+bool has_written(const NodeInfo& node, const SignOfLife& sign) {
+  return node.boot != 0 &&
+         ((node.boot ^ static_cast<std::uint64_t>(sign.nonce)) & writer_bits) == 0;
+}
 
 }  // namespace
+
+std::int64_t SignOfLife::draw_nonce(const ClusterView* cluster) {
+  const std::uint64_t random = detail::random_bits(nullptr);
+  const NodeInfo* const self = cluster != nullptr ? cluster->find(cluster->self) : nullptr;
+  const std::uint64_t writer = self != nullptr ? self->boot : random;
+  return static_cast<std::int64_t>((writer & writer_bits) | (random & ~writer_bits));
+}
 
 Result<std::optional<SignOfLife>> SignOfLife::read(tier::ObjectStore& store,
                                                    const std::stop_token& stop) {
@@ -35,6 +61,30 @@ Result<void> SignOfLife::write(tier::ObjectStore& store, const std::stop_token& 
   const std::string value =
       WireWriter::versioned().uuid(owner).i64(nonce).i64(period.count()).take();
   return write_checked_object(store, key, sign_magic, value, stop);
+}
+
+TwinWatch::Verdict TwinWatch::observe(const std::optional<SignOfLife>& sign,
+                                      Clock::time_point asked, Clock::time_point answered,
+                                      const ClusterView* cluster) {
+  if (!sign || sign->owner != owner_) return Verdict::alone;
+  bool hears_all = true;
+  if (cluster != nullptr) {
+    for (const NodeInfo& node : cluster->nodes) {
+      if (has_written(node, *sign) || owns_unchecked(node)) return Verdict::alone;
+      hears_all = hears_all && node.alive && !node.release.version.empty();
+    }
+  }
+  if (last_ != sign) {
+    if (last_ && (cluster == nullptr || cluster->ready)) {
+      ++changes_;
+      if (hears_all) ++foreign_changes_;
+    }
+    last_ = sign;
+    since_ = answered;
+  }
+  if (foreign_changes_ >= changes_by_twin) return Verdict::twin;
+  if (asked >= since_ + sign->silence()) return Verdict::alone;
+  return changes_ >= changes_by_twin ? Verdict::suspected : Verdict::undecided;
 }
 
 Result<void> refuse_running_owner(tier::ObjectStore& store, std::string_view danger,

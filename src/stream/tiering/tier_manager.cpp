@@ -48,6 +48,7 @@ class TierManager final : public Tiering {
       : context_{broker, broker.options.tier.store},
         is_controller_(ports.is_controller),
         mark_tiered_(ports.mark_tiered),
+        cluster_(ports.cluster),
         is_member_(ports.is_member) {
     context_.metadata = cluster_tier_records(std::move(ports), context_.stop.get_token());
   }
@@ -182,6 +183,7 @@ class TierManager final : public Tiering {
 
  private:
   bool in_cluster() const { return table_ == nullptr; }
+  ClusterViewPtr cluster() const { return cluster_ ? cluster_() : nullptr; }
 
   bool has_failing_task() const {
     return round_.is_failing() || updating_.is_failing() || upkeep_.is_failing() ||
@@ -237,7 +239,7 @@ class TierManager final : public Tiering {
     const std::stop_callback on_close(context_.stop.get_token(), cancel);
     const Executor::Timer timer = life_.at(deadline, cancel);
     // The tasks report other failures.
-    context_.refusals.note(life_refusal_, bucket_.show_life(stop.get_token()));
+    context_.refusals.note(life_refusal_, bucket_.show_life(stop.get_token(), cluster().get()));
     life_.cancel(timer);
   }
 
@@ -269,13 +271,15 @@ class TierManager final : public Tiering {
     if (!checked && checked.error() == varve::Errc::invalid_argument) context_.owns_store = false;
     if (!checked) return checked.error();
     const std::string& claim = *checked;
-    context_.owns_store = claim.empty();
-    if (claim.empty() && !std::exchange(shows_life_, true)) schedule_life(Millis(0));
     {
       const std::lock_guard lock(mutex_);
       claim_id_ = claim;
     }
-    if (claim.empty()) return true;
+    const Result<bool> owns = claim.empty() ? bucket_.is_only_owner(stores_binding, cluster().get())
+                                            : Result<bool>(false);
+    context_.owns_store = owns.value_or(false);
+    if (context_.owns_store && !std::exchange(shows_life_, true)) schedule_life(Millis(0));
+    if (context_.owns_store || !owns.has_value()) return owns;
     for (const auto& partition : partitions()) partition->schedule();
     return false;
   }
@@ -398,6 +402,7 @@ class TierManager final : public Tiering {
   Table* const table_ = nullptr;  // of a single node
   const std::function<bool()> is_controller_;
   const std::function<void(std::string, Done<Status>)> mark_tiered_;
+  const std::function<ClusterViewPtr()> cluster_;
   const bool is_member_ = false;
   std::atomic<bool> has_restores_{false};  // the metadata is newer than the last one
   Executor life_;                          // apart from all work that can hang

@@ -244,6 +244,12 @@ NodeRelease Gossip::release(NodeId node) const {
   return peer != nullptr ? peer->release : NodeRelease();
 }
 
+std::uint64_t Gossip::boot(NodeId node) const {
+  if (node == core_.self()) return core_.boot;
+  const Peer* const peer = find(node);
+  return peer != nullptr ? peer->boot : 0;
+}
+
 // Reports bring a full disk sooner, and also from earlier releases.
 bool Gossip::sheds_work(NodeId node) const {
   const Peer* const peer = find(node);

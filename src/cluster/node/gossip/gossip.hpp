@@ -47,6 +47,7 @@ class Gossip {
   // It is kept while the node is down, and dropped when it restarts.
   void set_release(NodeId node, NodeRelease release) { peers_[node].release = std::move(release); }
   NodeRelease release(NodeId node) const;
+  std::uint64_t boot(NodeId node) const;  // see stream::NodeInfo
 
   // For these two, another node with a dead disk is down.
   bool is_alive(NodeId node) const;  // it is ready, and was heard recently

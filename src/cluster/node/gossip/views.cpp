@@ -43,7 +43,7 @@ stream::ClusterViewPtr Views::make_view() const {
   for (const auto& [id, node] : core_.metadata->nodes()) {
     view.nodes.push_back({id, node.address, node.rack, gossip_.endpoints(id), node.state,
                           gossip_.is_alive(id), gossip_.kept_copies(id).size(),
-                          gossip_.condition(id), gossip_.release(id)});
+                          gossip_.condition(id), gossip_.release(id), gossip_.boot(id)});
   }
   view.elections = core_.elections;
   view.protocol_level = core_.metadata->level();
