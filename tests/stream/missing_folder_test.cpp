@@ -32,6 +32,62 @@ TEST_CASE("missing folders: a partition stays offline until its folder is back")
   CHECK(events->count("partition_truncated") == (clean_stop ? 1 : 0));
 }
 
+// On real files, whose deletion an open log notices.
+struct RunningBroker {
+  RunningBroker() {
+    broker->create_topic("t", {.partitions = 2}).value();
+    REQUIRE(produce(0).base_offset == 0);
+  }
+  ProduceResult produce(std::int32_t partition) {
+    return wait_for<ProduceResult>([&](auto done) {
+      broker->service()->produce(make_produce_request({"t", partition}, batch_of({"x"}), Ack::disk),
+                                 std::move(done));
+    });
+  }
+  // Deletes the folders that begin with `prefix`, or only their files.
+  void wipe(std::string_view prefix, bool keeps_folders) const {
+    for (const auto& entry : std::filesystem::directory_iterator(directory.path())) {
+      if (!entry.path().filename().string().starts_with(prefix)) continue;
+      std::filesystem::remove_all(entry.path());
+      if (keeps_folders) std::filesystem::create_directory(entry.path());
+    }
+  }
+  // Appends until the log has failed and was reopened, which ends in an error with `reason`.
+  void require_refusal(const std::string& reason) {
+    REQUIRE(comes_true([&] {
+      const ProduceResult result = produce(0);
+      CHECK_FALSE((result.status.ok() && result.base_offset == 0));
+      return result.status.message.find(reason) != std::string::npos;
+    }));
+  }
+
+  test::TempDir directory;
+  std::optional<Broker> broker = Broker::open(directory.path()).value();
+};
+
+TEST_CASE("missing folders: a running partition never issues an offset again") {
+  RunningBroker rig;
+  const bool keeps_folders = GENERATE(true, false);
+  rig.wipe("_producers", keeps_folders);
+  rig.wipe("t-0.", keeps_folders);
+  rig.require_refusal(keeps_folders ? "were durable" : "is missing");
+  CHECK(rig.produce(1).status.ok());
+}
+
+TEST_CASE("missing folders: an emptied broker stops writing, and does not start as a new one") {
+  RunningBroker rig;
+  rig.wipe("", GENERATE(true, false));
+  rig.require_refusal("were deleted while the broker ran");
+  CHECK_FALSE(rig.produce(1).status.ok());
+  const auto found = wait_for<Findings>(
+      [&](const auto& done) { rig.broker->service()->direct().probe_disk(done); });
+  CHECK(found.at(0).check == "disk-failed");
+  rig.broker.reset();
+  CHECK(Broker::open(rig.directory.path()).error() == varve::Errc::corrupt);
+  rig.wipe("", false);
+  CHECK(Broker::open(rig.directory.path()));
+}
+
 TEST_CASE("missing folders: a broker does not start without a table that it had") {
   const std::string folder = GENERATE("_metadata", "_groups", "_transactions");
   Rig rig;

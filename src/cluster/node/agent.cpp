@@ -6,6 +6,7 @@
 #include "cluster/node/start/startup.hpp"
 #include "cluster/protocol/relayed.hpp"
 #include "stream/api/service.hpp"
+#include "stream/base/anchored_volume.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -94,6 +95,8 @@ StartGate::Ports Agent::gate_ports() {
 
 Result<void> Agent::open() {
   VARVE_TRY(claim_directory(core_));
+  core_.broker.volume = std::make_shared<stream::AnchoredVolume>(
+      core_.broker.volume, stream::node_folder, stream::AnchoredVolume::NextStart::allowed);
   // Otherwise once it has joined, so that a node which is refused leaves its directory empty.
   if (core_.identity.is_member()) {
     core_.broker.stamp.open(*core_.broker.volume);

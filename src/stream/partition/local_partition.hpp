@@ -39,6 +39,7 @@ class LocalPartition final : public Partition {
   Status ensure_online();
   Result<void> load();
   Result<void> open_log(bool create);
+  Result<void> close_log(PartitionLog& log);
   Result<void> reopen();
   Result<void> abort_orphans();
   void rewind_offsets(RewindOffsets::Loss loss);
@@ -60,6 +61,9 @@ class LocalPartition final : public Partition {
   Flusher::Member flushes_{*this, state(), std::bind_front(&LocalPartition::on_sync_failure, this)};
   // From then on a request opens the partition. `never` while it is online, and once it is closed.
   std::atomic<Clock::time_point> load_at_{Clock::time_point::min()};
+
+  // For the strand: a log that is opened again must reach it, or its offsets would be issued twice.
+  std::int64_t durable_end_ = 0;
 
   // For the strand. Batches are held back until the offsets of the groups are within the log.
   std::uint32_t rewinds_ = 0;
