@@ -18,6 +18,8 @@ Machines::Machines(const Plan& plan, fs::path directory)
     const Sizes& sizes = features.sizes;
     options.threads = sizes.threads;
     options.expiration_interval = sizes.expiration_interval;
+    // Otherwise a wrong clock could not expire an offset.
+    if (!plan.scenario.empty()) options.groups.offset_retention = std::chrono::days(7);
     options.flush_delay = sizes.flush_delay;
     options.fetch_bytes_max = sizes.fetch_bytes_max;
     // By default these depend on the real machine.

@@ -169,7 +169,10 @@ TEST_CASE("consumer groups: a pattern keeps its topics through a restart") {
 }
 
 TEST_CASE("consumer groups: a pattern's offsets outlast a restart between two owners") {
-  Rig rig([](auto& options) { options.expiration_interval = 5ms; });
+  Rig rig([](auto& options) {
+    options.expiration_interval = 5ms;
+    options.groups.offset_retention = 7 * 24h;
+  });
   rig.create();
   GroupConsumer a(rig, "g", "a", {"t"});
   GroupConsumer b(rig, "g", "b", {});

@@ -83,8 +83,22 @@ TEST_CASE("groups: only unused groups and offsets can be deleted") {
   CHECK(rig.service().ask(ListGroups{}).items.empty());
 }
 
-TEST_CASE("groups: offsets expire a week after the last member has left") {
+TEST_CASE("groups: by default the offsets of an idle group stay") {
   Rig rig([](BrokerOptions& options) { options.expiration_interval = 5ms; });
+  rig.create();
+  REQUIRE(rig.commit({"g"}, 1) == Errc::none);
+  // A group without offsets is erased, which shows that a check has run.
+  REQUIRE(rig.ask(CommitOffsets{{"witness"}}).error == Errc::none);
+  rig.clock->advance(20 * 365 * 24h);
+  REQUIRE(comes_true([&] { return rig.service().ask(ListGroups{}).items.size() < 2; }));
+  CHECK(rig.committed("g").offset == 1);
+}
+
+TEST_CASE("groups: with a retention, offsets expire that long after the last member has left") {
+  Rig rig([](BrokerOptions& options) {
+    options.expiration_interval = 5ms;
+    options.groups.offset_retention = 7 * 24h;
+  });
   rig.create();
   const JoinResult member = suite::join(rig, suite::joining());
   suite::sync(rig, member);

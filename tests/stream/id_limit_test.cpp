@@ -127,6 +127,7 @@ TEST_CASE("id limits: a warning comes first, and expiry is logged and frees all 
     suite::set_id_limits(options);
     options.logger = events;
     options.expiration_interval = 5ms;
+    options.groups.offset_retention = 7 * 24h;
   });
   rig.create();
   TransactionalClient client(rig, "id");

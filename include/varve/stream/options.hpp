@@ -41,7 +41,7 @@ struct TopicOptions {
   TopicConfig config{};
 
   // Copies of each partition in a cluster (RF). 0: three, or one on each node if there are fewer.
-  // A single node keeps one.
+  // A single node refuses more than one.
   std::uint32_t replicas = 0;
 
   // W as a preset, or as a number from 1 to RF; not both. They set write.quorum.
@@ -55,8 +55,10 @@ struct GroupLimits {
   std::chrono::milliseconds session_timeout_min = std::chrono::seconds(6);
   std::chrono::milliseconds session_timeout_max = std::chrono::minutes(30);
 
-  // Committed offsets are deleted when their group has had no members for this long.
-  std::chrono::milliseconds offset_retention = std::chrono::hours(7 * 24);
+  // Committed offsets are deleted when their group has had no members for this long. By default
+  // they stay until their group or their topic is deleted.
+  static constexpr std::chrono::milliseconds forever = std::chrono::days(36'500);
+  std::chrono::milliseconds offset_retention = forever;
   std::uint32_t offset_metadata_bytes_max = 4096;
   std::uint32_t members_max = 10'000;  // of one group
   std::uint32_t groups_max = 100'000;
