@@ -77,9 +77,10 @@ class SingleNode(CommandTest):
         self.refused("consume flags --format %v --json", "excludes", 2)
 
     def test_copies_and_settings(self):
-        made = self.varve("topic create three --replicas 3 "
+        self.refused(f"topic create three --replicas {self.copies + 2}", "replication factor", 2)
+        made = self.varve(f"topic create three --replicas {self.copies} "
                           "--config message.timestamp.type=LogAppendTime")
-        self.assertEqual("keeps 1 copy" in made.stderr, self.copies == 1)
+        self.assertEqual(made.stderr, "")
         made = self.varve("topic create default")
         self.assertEqual((made.stdout, made.stderr), ("created topic default\n", ""))
         [configs] = self.column("topic describe three", "configs")

@@ -58,7 +58,11 @@ TEST_CASE("kafka protocol: CreateTopics has configs with a source, as the Java c
 }
 
 TEST_CASE("kafka protocol: CreateTopics checks replicas and assignments") {
-  KafkaRig rig;
+  const wire::CreateTopicsRequest two{.topics = {{.name = "two", .replicas = 2}}};
+  KafkaRig strict;
+  CHECK(errors_of(KafkaClient(strict.server).call(two)) == std::vector{38});
+
+  KafkaRig rig({.replication_factor_max = 3});
   const auto response =
       KafkaClient(rig.server)
           .call(wire::CreateTopicsRequest{

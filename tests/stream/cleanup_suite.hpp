@@ -88,7 +88,7 @@ inline void check_retention_by_record_time(ServiceCalls& rig, TestClock& clock,
   CHECK(rig.read(Isolation::read_committed, aged).size() == 3);
 }
 
-inline void check_kafka_settings(ServiceCalls& rig) {
+inline void check_kafka_settings(ServiceCalls& rig, const char* min_insync) {
   std::string replicas = "0:1";
   for (int i = 1; i < 1000; ++i) replicas += "," + std::to_string(i) + ":1";
   const TopicConfig config{{"compression.gzip.level", "9"},
@@ -98,7 +98,7 @@ inline void check_kafka_settings(ServiceCalls& rig) {
                            {"follower.replication.throttled.replicas", "*"},
                            {"leader.replication.throttled.replicas", replicas},
                            {"max.decompressed.message.bytes", "100"},
-                           {"min.insync.replicas", "2"},
+                           {"min.insync.replicas", min_insync},
                            {"remote.copy.lag.bytes", "1"},
                            {"remote.copy.lag.ms", "-1"},
                            {"remote.log.copy.disable", "true"},

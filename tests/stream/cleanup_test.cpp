@@ -180,17 +180,20 @@ TEST_CASE("cleanup: retention can count from the records' time") {
   suite::check_retention_by_record_time(rig, *rig.clock, [] {});
 }
 
-TEST_CASE("topics: Kafka's settings are accepted, and one copy is warned of") {
-  const auto events = std::make_shared<EventNames>();
-  Rig rig([&](BrokerOptions& options) { options.logger = events; });
-  suite::check_kafka_settings(rig);
-  CHECK(events->count("topic_not_replicated") == 1);
-  CHECK(suite::alter(rig, {{"min.insync.replicas", ConfigOp::set, "2"}}) == Errc::none);
-  rig.call<TopicResult>(&Catalog::create_topic, CreateTopicRequest{.name = "u", .replicas = 3});
-  rig.create("v");
-  CHECK(events->count("topic_not_replicated") == 3);
+TEST_CASE("topics: Kafka's settings are accepted") {
+  Rig rig;
+  suite::check_kafka_settings(rig, "1");
   rig.restart();
   CHECK(rig.produce(batch_of({"a"})).status.ok());
+}
+
+TEST_CASE("topics: a single broker promises no second copy") {
+  Rig rig;
+  CHECK(rig.broker->create_topic("t", {.replicas = 3}).error() == Errc::invalid_replication_factor);
+  CHECK(rig.broker->create_topic("t", {.config = {{"min.insync.replicas", "2"}}}).error() ==
+        Errc::invalid_config);
+  rig.broker->create_topic("t", {.replicas = 1}).value();
+  CHECK(suite::alter(rig, {{"min.insync.replicas", ConfigOp::set, "2"}}) == Errc::invalid_config);
 }
 
 TEST_CASE("topics: a cluster refuses settings that its nodes or replicas cannot serve") {

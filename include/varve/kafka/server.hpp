@@ -50,10 +50,9 @@ struct Limits {
   std::chrono::milliseconds transfer_timeout = std::chrono::seconds(60);
   std::chrono::milliseconds idle_timeout = std::chrono::minutes(10);
 
-  // On a single node, CreateTopics accepts a replication factor up to this, because many tools ask
-  // for 3. The node still keeps one copy, and reports one. Set it to 1 to refuse such requests. A
-  // cluster ignores this limit.
-  std::uint16_t replication_factor_max = 3;
+  // On a single node, CreateTopics accepts a replication factor up to this. Raise it for a tool that
+  // insists on 3: the node still keeps one copy, and reports one. A cluster ignores this limit.
+  std::uint16_t replication_factor_max = 1;
 
   // Share consumers that fetch from this server. On average, each may read 100 partitions here.
   std::uint32_t share_sessions_max = 10'000;

@@ -50,7 +50,9 @@ stream::Status check_replicas(const Call& call, const NewTopic& topic) {
     const int most = call.context().options.limits.replication_factor_max;
     if (topic.replicas == -1 || (topic.replicas >= 1 && topic.replicas <= most)) return {};
     return {Code::invalid_replication_factor,
-            fmt::format("the replication factor is {}, but this cluster has one broker; use 1",
+            fmt::format("the replication factor is {}, but this broker is not part of a cluster "
+                        "and keeps one copy; start a cluster, use 1, or raise the broker's "
+                        "kafka.replication_factor_max to accept one copy instead",
                         topic.replicas)};
   }
   if (topic.partitions != -1 || topic.replicas != -1)
@@ -87,6 +89,7 @@ void create_topic(Call& call, NewTopic& topic, bool validate_only, CreatedTopic&
                                     .partitions = topic.partitions,
                                     .validate_only = validate_only,
                                     .replicas = topic.replicas};
+  if (!call.catalog().cluster()) create.replicas = -1;  // check_replicas() has allowed one copy
   if (!topic.assignments.empty())
     create.partitions = static_cast<std::int32_t>(topic.assignments.size());
   create.assignments.resize(topic.assignments.size());

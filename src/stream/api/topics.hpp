@@ -49,7 +49,7 @@ struct TopicResult {
 // Errc::invalid_topic with the reason, or success.
 VARVE_EXPORT Status check_topic_name(std::string_view name);
 
-// A single node keeps one copy, whatever `replicas` and `assignments` say.
+// A single node refuses more than one replica, and ignores `assignments`.
 struct CreateTopicRequest {
   std::string name{};
   std::int32_t partitions = -1;  // -1: BrokerOptions::default_partitions

@@ -91,7 +91,8 @@ Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics
     if (was_declared_elsewhere(status)) status = add_what_is_declared(catalog, name, wanted);
     if (status.ok()) continue;
     // This node has yet to learn of another node's change, or further nodes have yet to join.
-    if (was_declared_elsewhere(status) || status.code == Errc::invalid_replication_factor ||
+    if (was_declared_elsewhere(status) ||
+        (status.code == Errc::invalid_replication_factor && catalog.cluster()) ||
         status.code == Errc::unknown_topic_or_partition)
       status.code = Errc::leader_not_available;
     return Error(status.code,

@@ -43,6 +43,9 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
     if (needs_count && options.replicas == 0 && !cluster->ready)
       return Error(Errc::leader_not_available, "this node has not joined its cluster yet");
     if (needs_count || options.replicas != 0) request.replicas = to_count(replicas);
+  } else if (options.replicas != 0) {
+    replicas = options.replicas;
+    request.replicas = to_count(replicas);
   }
   VARVE_TRY_ASSIGN(request.config, config_for(options, replicas));
   return request;

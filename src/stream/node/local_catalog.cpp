@@ -22,13 +22,12 @@ std::string deleted_key(const TopicMetadata& topic) {
   return std::string(deleted_prefix) + to_text(topic.id);
 }
 
-void warn_of_one_copy(const Context& context, const TopicMetadata& topic, std::int64_t replicas) {
-  const std::int64_t min_insync = resolve_settings(topic.config, context.options)->min_insync;
-  if (replicas <= 1 && min_insync == 1) return;
-  context.log(LogLevel::warn, "topic_not_replicated",
-              {{"topic", topic.name},
-               {"copies_requested", std::max(replicas, min_insync)},
-               {"advice", "a single node keeps one copy; run a cluster to replicate the topic"}});
+Status check_one_copy(std::int32_t replicas) {
+  if (replicas <= 1) return {};
+  return {Errc::invalid_replication_factor,
+          "the topic asks for " + std::to_string(replicas) +
+              " replicas, but this broker is not part of a cluster and keeps one copy; start a "
+              "cluster, or use 1"};
 }
 
 void close_partitions(const LocalCatalog::Partitions& partitions, const Status& reason,
@@ -183,6 +182,9 @@ Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   VARVE_TRY_ASSIGN(
       const TopicSettings settings,
       accept_config(topic.config, old ? old->config : TopicConfig(), context_.options));
+  VARVE_TRY(check_cluster_config(topic.config, old ? &old->config : nullptr, context_.options, 1,
+                                 /*upgraded=*/true)
+                .result());
   auto next = std::make_shared<const TopicMetadata>(std::move(topic));
   if (validate_only) return next;
   const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
@@ -221,6 +223,8 @@ void LocalCatalog::create_topic(CreateTopicRequest request, Done<TopicResult> do
     if (topic(request.name)) return done({topic_exists(request.name)});
     if (Status status = check_not_internal(request.name); !status.ok())
       return done({std::move(status)});
+    if (Status status = check_one_copy(request.replicas); !status.ok())
+      return done({std::move(status)});
     if (Status status = check_growth(request.partitions, 0); !status.ok())
       return done({std::move(status)});
     TopicMetadata next{request.name, request.validate_only ? Uuid() : context_.random_uuid(),
@@ -231,7 +235,6 @@ void LocalCatalog::create_topic(CreateTopicRequest request, Done<TopicResult> do
     if (!request.validate_only) {
       context_.log(LogLevel::info, "topic_created",
                    {{"topic", request.name}, {"partitions", std::int64_t{request.partitions}}});
-      warn_of_one_copy(context_, **created, request.replicas);
     }
     done({{}, *created});
   });
@@ -264,8 +267,6 @@ void LocalCatalog::alter_config(AlterConfigRequest request, Done<Status> done) {
     if (request.validate_only) return done({});
     const auto settings = std::make_shared<const TopicSettings>(
         *resolve_settings((*updated)->config, context_.options));
-    if (settings->min_insync != resolve_settings(old->config, context_.options)->min_insync)
-      warn_of_one_copy(context_, **updated, 1);
     const Partitions& affected = topics_.find(request.topic)->second.partitions;
     // The change is stored. A partition that fails here gets it when it is reopened.
     const Gather<Status> applied(affected.size(), [done](const auto&) { done({}); });

@@ -91,7 +91,7 @@ TEST_CASE("cluster suite: settings change while a topic is in use", "[cluster][s
 
 TEST_CASE("cluster suite: Kafka's settings are accepted", "[cluster][suite]") {
   ClusterRig rig;
-  suite::check_kafka_settings(rig);
+  suite::check_kafka_settings(rig, "2");
 }
 
 TEST_CASE("cluster suite: quiet topics are compacted and expire", "[cluster][suite]") {

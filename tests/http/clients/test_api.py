@@ -7,7 +7,7 @@ import unittest
 
 import confluent_kafka as confluent
 from common import OPENAPI, ROOT, GatewayTest, lines
-from varve_server import TIMEOUT, wait_until
+from varve_server import TIMEOUT, varve, wait_until
 
 
 class Api(GatewayTest):
@@ -73,12 +73,24 @@ class Api(GatewayTest):
     def test_from(self):
         self.call("POST", "/v1/topics/t/records",
                   lines({"value": str(n), "timestamp": n * 1000} for n in range(5)))
-        for start, expected in [("start", "01234"), ("end", ""), ("3", "34"), ("99", ""),
+        for start, expected in [("start", "01234"), ("end", ""), ("3", "34"), ("5", ""),
                                 ("-2", "34"), ("-99", "01234"), ("@1001", "234"), ("@9999", ""),
                                 ("%401970-01-01T01:00:03+01:00", "34"), ("1&max=2", "12")]:
             self.assertEqual("".join(self.values("t", "from=" + start)), expected, start)
         page = self.page("t", "from=1&max=2")
         self.assertEqual((page["start_offset"], page["next_offset"], page["end_offset"]), (0, 3, 5))
+
+    def test_an_offset_outside_the_partition_is_refused(self):
+        self.produce("t", "abcde")
+        varve("topic", "trim", "t", "--before", 2, "-b", self.server.address)
+        for route in ["partitions/0/records", "partitions/0/events", "events"]:
+            for offset in [0, 1, 6]:
+                error = self.call("GET", f"/v1/topics/t/{route}?from={offset}", status=416)["error"]
+                self.assertEqual([error[name] for name in ["code", "field", "partition",
+                                                           "start_offset", "end_offset"]],
+                                 ["offset_out_of_range", "from", 0, 2, 5])
+        for start in ["start", "2", "-99", "@0"]:
+            self.assertEqual(self.values("t", "from=" + start), list("cde"), start)
 
     def test_topics(self):
         self.create("t", 3, {"retention.ms": 60000})
@@ -197,7 +209,9 @@ class Api(GatewayTest):
 class SingleNode(GatewayTest):
     def test_it_is_a_cluster_of_one_that_cannot_move_replicas(self):
         self.serve()
-        self.call("POST", "/v1/topics", {"name": "t", "replicas": 3, "quorum": "READ_OPTIMIZED"},
+        self.refused(400, "invalid_replication_factor", "POST", "/v1/topics",
+                     {"name": "t", "replicas": 3})
+        self.call("POST", "/v1/topics", {"name": "t", "replicas": 1, "quorum": "READ_OPTIMIZED"},
                   status=201)
         topic = self.call("GET", "/v1/topics/t")
         self.assertEqual((topic["replicas"], topic["write_quorum"]), (1, 1))

@@ -184,7 +184,7 @@ class Admin(ServerTest):
 
     def test_topics(self):
         admin = make_admin(self.address)
-        topic = NewTopic(self.name, 2, 3)
+        topic = NewTopic(self.name, 2, 1)
         results(admin.create_topics([topic]))
         self.assert_fails(KafkaError.TOPIC_ALREADY_EXISTS, admin.create_topics([topic]))
         results(admin.create_partitions([NewPartitions(self.name, 5)]))

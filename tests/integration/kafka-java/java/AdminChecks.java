@@ -65,7 +65,7 @@ final class AdminChecks extends Checks {
   @Check
   void settings() throws Exception {
     createTopic(name, 1);
-    configure(TOPIC, "retention.ms=123456", "compression.zstd.level=5", "min.insync.replicas=2");
+    configure(TOPIC, "retention.ms=123456", "compression.zstd.level=5", "min.insync.replicas=1");
     var topic = new ConfigResource(TOPIC, name);
     admin.incrementalAlterConfigs(Map.of(topic, List.of(new AlterConfigOp(
         new ConfigEntry("cleanup.policy", "compact"), AlterConfigOp.OpType.APPEND)))).all().get();

@@ -23,7 +23,7 @@ final class ConnectChecks extends Checks {
         "status.storage.partitions=2", "scheduled.rebalance.max.delay.ms=0");
     for (String store : List.of("config", "offset", "status")) {
       config.put(store + ".storage.topic", "connect-" + store);
-      if (isKafka) config.put(store + ".storage.replication.factor", "1");
+      config.put(store + ".storage.replication.factor", "1");
     }
     worker = new ConnectDistributed().startConnect(config);
   }
