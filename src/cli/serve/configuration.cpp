@@ -30,6 +30,19 @@ void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
       "broker.topic_defaults";
 }
 
+// A duration, or "forever".
+void add_offset_retention(Settings& settings, std::chrono::milliseconds& target) {
+  Setting& added = settings.add_duration("groups.offset_retention", target);
+  added.set = [&target, set = added.set](const Value& value) -> Result<void> {
+    if (normalized(*value.text) != "forever") return set(value);
+    target = stream::GroupLimits::forever;
+    return {};
+  };
+  added.get = [&target, get = added.get] {
+    return target == stream::GroupLimits::forever ? nlohmann::json("forever") : get();
+  };
+}
+
 void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   stream::GroupLimits& groups = broker.groups;
   settings.add_duration("groups.initial_rebalance_delay", groups.initial_rebalance_delay, {});
@@ -37,7 +50,7 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_duration("groups.session_timeout_max", groups.session_timeout_max);
   settings.add_duration("groups.consumer_session_timeout", groups.consumer_session_timeout);
   settings.add_duration("groups.consumer_heartbeat_interval", groups.consumer_heartbeat_interval);
-  settings.add_duration("groups.offset_retention", groups.offset_retention);
+  add_offset_retention(settings, groups.offset_retention);
   settings.add_size("groups.offset_metadata_bytes_max", groups.offset_metadata_bytes_max, 0,
                     INT16_MAX);
   settings.add_count("groups.members_max", groups.members_max, 1);
