@@ -24,6 +24,7 @@ enum class HoldKind : std::uint8_t {
   retired_copy,
   quarantined_copy,
   backup_copy,  // a backup's temporary files, without the hard links among them
+  queue,
 };
 
 struct HoldRule {
@@ -32,7 +33,7 @@ struct HoldRule {
   std::string_view remedy;
 };
 
-inline constexpr std::array<HoldRule, 9> hold_rules{{
+inline constexpr std::array<HoldRule, 10> hold_rules{{
     {"retention", "the topic's retention", "lower its retention, or run 'varve topic trim'"},
     {"archived", "local retention, or low space", "lower the topic's local retention"},
     {"pending-upload", "the topic's retention", "repair the object store; see 'varve health'"},
@@ -43,6 +44,8 @@ inline constexpr std::array<HoldRule, 9> hold_rules{{
      "repair the object store, or start the partition's leader"},
     {"quarantined-copy", "until you delete it", "save the records that you need, and delete it"},
     {"backup-copy", "its download, or the backup's end", "wait for the backup, or stop it"},
+    {"queue", "until its jobs are finished",
+     "run the queue's workers, resend or trim its dead letters, or run 'varve queue delete'"},
 }};
 
 constexpr const HoldRule& rule_of(HoldKind kind) {
@@ -51,7 +54,7 @@ constexpr const HoldRule& rule_of(HoldKind kind) {
 
 struct Hold {
   HoldKind kind = HoldKind::retention;
-  std::string owner{};  // a backup, a producer or a folder; empty if it is the topic itself
+  std::string owner{};  // a backup, producer, queue or folder; empty if it is the topic itself
   std::string topic{};
   std::int64_t bytes = 0;       // that it keeps; several holds can keep the same bytes
   std::optional<Millis> age{};  // of the hold, or of the oldest record that it keeps

@@ -74,6 +74,7 @@ Result<void> LocalPartition::open_log(bool create) {
     self->post([self, sealed_end] {
       // One snapshot serves all the rolls before it.
       if (as_number(sealed_end) >= self->state().snapshot_offset()) self->store_snapshot();
+      self->move_pin();
     });
   });
   options.create = create;

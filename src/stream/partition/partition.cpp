@@ -152,6 +152,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
   options.reserve_bytes = 16u << 10;
+  options.retention.pin_age = {};  // an idle partition does not move its pin
   // Eviction measures the directory, and would delete more records while space is freed in steps.
   const bool evicts = context_.options.disk.when_full == WhenFull::delete_oldest;
   options.reuse_segments = evicts ? false : context_.options.reuse_segments;
@@ -191,6 +192,7 @@ Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
 }
 
 Result<void> Partition::close_files(PartitionLog& log) {
+  pin_.reset();
   auto closed = log.core().close();
   cache_->after_close(closed);
   findings_->clear();
@@ -242,6 +244,13 @@ Result<void> Partition::apply_policies() {
 }
 
 Result<void> Partition::apply_retention() {
+  has_retention_ = settings_->retention.bytes != 0 || settings_->retention.age > Millis(0);
+  if (!pin_) VARVE_TRY(pin_log_start());
+  move_pin();
+  return set_retention();
+}
+
+Result<void> Partition::set_retention() {
   Log& log = state_.log()->core();
   if (!state_.archive()) return log.set_retention(settings_->retention);
   return state_.archive()->set_retention(log, settings_->local_retention, settings_->retention);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -70,7 +71,11 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // that DeleteRecords has hidden stay in the log. An unbroken hold of that backup continues.
   void hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> done);
   // What needs this replica's records. Every deletion asks permitted() with these.
-  HoldList holds() const { return state_.list_holds(); }
+  HoldList holds() const;
+  // Lets retention know of a hold that has begun or moved back without a batch.
+  void follow_holds();
+  // Whether it has a retention, and a sealed or archived segment that this could delete.
+  bool may_expire() const;
   // Unlike the other members, the next four may wait for the disk.
   std::optional<BackupHold> find_hold(std::uint64_t backup) const {
     return state_.holds().find_backup(backup);
@@ -186,6 +191,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   bool admits_to_cache(std::int64_t end, std::uint64_t bytes) const;
   void log_cache_loss(std::int64_t end) const;
   Result<void> apply_policies();
+  // Lets retention delete up to the first hold. Records that are appended later stay until the next
+  // call, so appends need none. It repeats itself while a hold keeps any record.
+  void move_pin();
   // Validates and converts the request's batch. After an error `result` is the reply.
   std::optional<StoredBatch> accept(const ProduceRequest& request, ProduceResult& result) const;
   // Whether this node has the disk space for a new batch of a producer.
@@ -208,6 +216,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   bool must_reopen() const;
   Result<void> configure_archive();
   Result<void> apply_retention();
+  Result<void> set_retention();
+  Result<void> pin_log_start();
   void save_times(bool closing);
 
   Context& context_;
@@ -221,10 +231,13 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   const std::shared_ptr<PartitionFindings> findings_;
   std::atomic<std::int64_t> evicted_below_{0};
   std::atomic<std::int64_t> requested_start_{0};
+  std::atomic<bool> has_retention_{false};
 
   // For the strand.
   std::shared_ptr<const TopicSettings> settings_;
   std::shared_ptr<const TopicSettings> opened_with_;
+  std::optional<Pin> pin_;  // keeps retention below the holds
+  bool pin_move_due_ = false;
   bool offline_ = false;
   bool closed_ = false;
 

@@ -1,10 +1,62 @@
 // The members of Partition that begin, end and list its holds.
+#include <algorithm>
 #include <utility>
 
 #include "stream/partition/partition.hpp"
 #include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::stream {
+
+HoldList Partition::holds() const {
+  HoldList all = state_.list_holds();
+  if (has_retention_ && ports_.add_queue_holds) ports_.add_queue_holds(id_, topic_id_, all);
+  return all;
+}
+
+bool Partition::may_expire() const {
+  if (!has_retention_) return false;
+  const PartitionView now = replica_view();
+  if (!now.log) return false;
+  return now.archive || std::ranges::any_of(now.log->core().segments(), &SegmentInfo::sealed);
+}
+
+void Partition::follow_holds() {
+  if (has_retention_) post([this] { move_pin(); });
+}
+
+Result<void> Partition::pin_log_start() {
+  const Log& log = state_.log()->core();
+  for (;;) {  // retention or a replica's catch-up may move the start meanwhile
+    const Offset first = log.start_offset();
+    auto pin = log.pin(first);
+    if (!pin && log.start_offset() == first) return pin.error();
+    if (!pin) continue;
+    pin_ = *std::move(pin);
+    return {};
+  }
+}
+
+void Partition::move_pin() {
+  if (!pin_ || (!has_retention_ && !state_.archive())) return;
+  // A queue reads archived jobs from the archive, so it needs no local copy.
+  const HoldList all = state_.archive() ? state_.list_holds() : holds();
+  const std::int64_t held = permitted(Deletion::topic_retention, all, state_.end());
+  const Offset from = pin_->offset();
+  // A Pin cannot move back. A log that refuses a new one has failed, and deletes nothing.
+  if (as_offset(held) < from && from > state_.log()->core().start_offset()) (void)pin_log_start();
+  pin_->move_to(as_offset(held));
+  // Only the log of a replica looks at its pins every second. The next append reports a failure.
+  if (!ports_.replicate && as_offset(held) > from) (void)set_retention();
+  if (held == state_.end() || std::exchange(pin_move_due_, true)) return;
+  context_.executor.at(Clock::now() + std::chrono::seconds(1), [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->post([&partition = *self] {
+      partition.pin_move_due_ = false;
+      partition.move_pin();
+    });
+  });
+}
 
 // On the strand, so that no deletion is beginning meanwhile.
 void Partition::hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> done) {
@@ -57,9 +109,14 @@ void Partition::list_holds(Holds& all) const {
                    age_at(*now.log, as_number({hold.offset}), context_.now_ms())});
   };
   add(HoldKind::retention, {});
-  HoldList held = holds();
+  const HoldList held = holds();
   for (const detail::Hold& hold : held) {
     if (as_number({hold.offset}) >= now.high_watermark) continue;
+    // Without a sealed segment, nobody has asked the queue how far it is.
+    if (hold.kind == detail::HoldKind::queue && may_expire()) {
+      add(HoldKind::queue, hold);
+      if (now.archive) all.back().bytes = 0;
+    }
     if (hold.kind == detail::HoldKind::transaction) add(HoldKind::transaction, hold);
     if (hold.kind == detail::HoldKind::restore_window) add(HoldKind::restore_window, hold);
   }
@@ -68,7 +125,7 @@ void Partition::list_holds(Holds& all) const {
   if (now.replicated && hidden > now.log->start_offset())
     all.push_back(
         {HoldKind::restore_window, {}, id_.topic, segment_bytes(segments, {}, as_offset(hidden))});
-  if (now.archive) now.archive->list_holds(now, id_.topic, std::move(held), all);
+  if (now.archive) now.archive->list_holds(now, id_.topic, state_.list_holds(), all);
 }
 
 }  // namespace varve::inline v0::stream

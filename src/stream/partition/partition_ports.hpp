@@ -10,6 +10,7 @@
 #include "stream/api/partitions.hpp"
 #include "stream/api/transactions.hpp"
 #include "stream/partition/flusher.hpp"
+#include "stream/partition/partition_holds.hpp"
 #include "stream/partition/tiering.hpp"
 #include "varve/replicator.hpp"
 
@@ -35,6 +36,9 @@ struct LogNote {
 struct PartitionPorts {
   // Optional. A partition that has been opened appends no records until this has succeeded.
   std::function<void(const RewindOffsets&, Done<Status>)> rewind_offsets{};
+
+  // Optional. Adds the holds of the queues that read the partition.
+  std::function<void(const TopicPartition&, const Uuid& topic_id, HoldList&)> add_queue_holds{};
 
   // These go to the coordinator.
   std::function<void(const JoinTransaction&, Done<Errc>)> join_transaction{};

@@ -79,16 +79,9 @@ Result<void> ReplicatedPartition::load() {
   state().change_producers([](ProducerState& all) { all.distrust_earlier_requests(); });
   state().replace_log(log);
   if (!restored) return restored.error();
-  Log& local = log->core();
   sealed_end_ = 0;
-  for (const SegmentInfo& segment : local.segments())
+  for (const SegmentInfo& segment : log->core().segments())
     if (segment.sealed) sealed_end_ = as_number(segment.offsets.end);
-  while (!pin_) {  // catch-up may move the start meanwhile
-    const Offset first = local.start_offset();
-    auto pin = local.pin(first);
-    if (!pin && local.start_offset() == first) return pin.error();
-    if (pin) pin_.emplace(*std::move(pin));
-  }
   return apply_settings();
 }
 
@@ -136,7 +129,6 @@ Result<void> ReplicatedPartition::shut_down(const Status& reason) {
   state().set_replication({}, replica_status().damaged);
   stop_serving(reason);
   const std::shared_ptr<PartitionLog> log = state().replace_log(nullptr);
-  pin_.reset();
   donation_.reset();
   donation_requested_ = false;
   auto closed = log ? close_files(*log) : Result<void>();

@@ -87,7 +87,6 @@ class ReplicatedPartition final : public Partition {
   void catch_up();
   void on_replay_error(const Error& error);
   void after_apply();
-  void move_pin();
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
   void resume_deletion() override;
@@ -122,8 +121,6 @@ class ReplicatedPartition final : public Partition {
   void abort_open(const AbortTransaction& request, const Done<Status>& done);
 
   std::shared_ptr<Replicator> replicator_;
-  std::optional<Pin> pin_;  // keeps retention below the holds
-  bool pin_move_due_ = false;
   std::uint64_t opening_ = 0;
 
   std::uint64_t leadership_ = 0;          // changes whenever this replica stops serving

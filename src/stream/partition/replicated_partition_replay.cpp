@@ -70,19 +70,6 @@ void ReplicatedPartition::after_apply() {
   watch_transactions();
 }
 
-void ReplicatedPartition::move_pin() {
-  const std::int64_t held = permitted(Deletion::replica_retention, holds(), state().end());
-  pin_->move_to(as_offset(held));
-  // The end of a transaction is a batch, but other holds end without one.
-  if (held == state().producers().stable_offset(state().end()) ||
-      std::exchange(pin_move_due_, true))
-    return;
-  post_after(replica_retry, [](Self& self) {
-    self.pin_move_due_ = false;
-    if (self.pin_) self.move_pin();
-  });
-}
-
 // The log alone gives the right transactions, but not the sequences of producers whose batches were
 // deleted or compacted before this replica saw them. The leader has those.
 void ReplicatedPartition::request_donation() {

@@ -82,7 +82,7 @@ void OverdueRetention::check(Partition& partition, const PartitionView& view,
   if (!segments.empty() && (!is_listed || segments.back().offsets.begin > uploaded))
     expired = expired_on_disk(view, segments, total, now, expired, unheld);
 
-  const Offset overdue = std::min(expired, std::exchange(expired_, expired));
+  const Offset overdue = std::min({expired, std::exchange(expired_, expired), unheld});
   if (overdue <= start || *deleting_) return;
   if (overdue > uploaded && Clock::now() >= warn_at_) {
     warn_at_ = Clock::now() + std::chrono::minutes(10);

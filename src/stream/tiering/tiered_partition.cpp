@@ -182,9 +182,7 @@ void TieredPartition::list_holds(const PartitionView& view, const std::string& t
     all.push_back({HoldKind::pending_upload, {}, topic, size, age_from(archived)});
   // What another hold keeps frees nothing.
   others.push_back({detail::HoldKind::pending_upload, archived.value});
-  const Offset unheld{
-      detail::limit(is_replica_ ? Deletion::replica_retention : Deletion::retention, others)
-          .offset};
+  const Offset unheld{detail::limit(Deletion::topic_retention, others).offset};
   const auto yield = [self = shared_from_this(), held = view.log, unheld](std::int64_t wanted) {
     return self->free_archived(held->core(), unheld, wanted);
   };

@@ -82,14 +82,13 @@ struct HeldTopic {
   }
 };
 
-TEST_CASE("holds: on a single node, a transaction stops eviction and compaction", "[stream]") {
+TEST_CASE("holds: on a single node, a transaction stops all but DeleteRecords", "[stream]") {
   const Deleter deleter = each_deleter();
   HeldTopic topic(deleter);
   TransactionalClient client(topic.rig, "id");
   client.write("open");
   topic.fill();
-  check_cell(deleter, *topic.partition,
-             deleter == Deleter::eviction || deleter == Deleter::compaction,
+  check_cell(deleter, *topic.partition, deleter != Deleter::delete_records,
              [&] { REQUIRE(client.end(true) == Errc::none); });
 }
 

@@ -20,10 +20,10 @@ enum class Deletion : std::uint8_t {
   truncation,   // the application asks for it
   compaction,
   // The broker's.
-  replica_retention,  // retention in a partition that has replicas
-  eviction,           // the oldest segments of a full disk
-  offload,            // to an archive, which lets retention delete the local copy
-  expiry,             // retention in an archive
+  topic_retention,  // retention in a partition's log
+  eviction,         // the oldest segments of a full disk
+  offload,          // to an archive, which lets retention delete the local copy
+  expiry,           // retention in an archive
 };
 
 // What needs records.
@@ -40,6 +40,7 @@ enum class HoldKind : std::uint8_t {
   backup_cut,      // at offset 0: a backup also needs the archive, and records that do not change
   unsaved_state,   // only these records have the state that was derived from them
   pending_upload,  // the archive lacks these records
+  queue,           // its unfinished jobs, or its dead letters that were not resent
 };
 
 // A claim on the records from `offset` on.
@@ -52,8 +53,8 @@ struct Hold {
 
 constexpr bool stops(HoldKind kind, Deletion deletion) noexcept {
   // clang-format off
-  constexpr std::array<std::array<bool, 9>, 11> table{{
-      // reten- consump- check- trunca- compac- replica_  evic-  off-   expiry
+  constexpr std::array<std::array<bool, 9>, 12> table{{
+      // reten- consump- check- trunca- compac- topic_    evic-  off-   expiry
       // tion   tion     point  tion    tion    retention tion   load
       {  true,  true,    true,  false,  false,  true,     false, false, false},  // pin
       {  true,  true,    true,  false,  false,  true,     false, false, false},  // reader
@@ -66,6 +67,7 @@ constexpr bool stops(HoldKind kind, Deletion deletion) noexcept {
       {  false, false,   false, false,  true,   false,    true,  false, true },  // backup_cut
       {  false, false,   false, false,  true,   false,    false, false, false},  // unsaved_state
       {  true,  false,   false, false,  false,  true,     false, false, false},  // pending_upload
+      {  false, false,   false, false,  false,  true,     false, false, true },  // queue
   }};
   // clang-format on
   return table[static_cast<std::size_t>(kind)][static_cast<std::size_t>(deletion)];
