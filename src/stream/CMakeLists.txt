@@ -113,6 +113,7 @@ set(sources
     node/local_catalog.cpp
     node/local_node.cpp
     node/node_findings.cpp
+    node/queue_holds.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp

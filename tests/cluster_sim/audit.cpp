@@ -278,8 +278,11 @@ void audit_finally(World& world) {
   world.clients_write = false;
   if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
   check_custody(world);
-  require_soon("disk use levels off",
-               [&] { return disk_problem(world) + leftover_problem(world); });
+  const auto require_bounded_disks = [&] {
+    require_soon("disk use levels off",
+                 [&] { return disk_problem(world) + leftover_problem(world); });
+  };
+  if (!world.features.queues) require_bounded_disks();
   delete_lost_records(world);
   if (world.features.queues) raise_queue_budget(world);
   require_soon(makes_progress, [&] {
@@ -288,6 +291,7 @@ void audit_finally(World& world) {
   });
   if (!world.features.queues) return;
   require_soon("a job is accepted or becomes a dead letter", [&] { return queue_problem(world); });
+  require_bounded_disks();  // a queue holds back retention until its jobs are finished
   require_no_finding(world, patience);
 }
 

@@ -279,6 +279,14 @@ bool Ledger::is_owed(RecordId id) const {
   return writes_[records_[id].write] == Fate::stored && !may_be_gone(id);
 }
 
+// An archive or a restore may lose an expired record without an excuse.
+bool Ledger::must_be_worked_on(RecordId id) const {
+  const Record& record = records_[id];
+  const Topic& topic = partitions_[record.partition].topic;
+  if (topic.is_compacted || topic.is_tiered || may_be_lost(id)) return must_be_readable(id);
+  return writes_[record.write] == Fate::stored && !record.may_be_deleted && !record.is_excused;
+}
+
 bool Ledger::has_excuses(std::optional<PartitionId> in) const {
   return std::any_of(records_.begin(), records_.end(), [in](const Record& one) {
     return one.is_excused && in.value_or(one.partition) == one.partition;
@@ -298,9 +306,9 @@ void Ledger::check_transactions(const std::function<void(PartitionId)>& read_aga
 
 std::optional<RecordId> Ledger::first_undelivered(const Features& features) const {
   for (RecordId id = 0; id < records_.size(); ++id)
-    if (((features.share_group && !records_[id].was_shared) ||
-         (features.consumer_group && !records_[id].was_consumed)) &&
-        must_be_readable(id))
+    if ((features.share_group && !records_[id].was_shared &&
+         (features.queues ? must_be_worked_on(id) : must_be_readable(id))) ||
+        (features.consumer_group && !records_[id].was_consumed && must_be_readable(id)))
       return id;
   return std::nullopt;
 }

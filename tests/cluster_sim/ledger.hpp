@@ -111,6 +111,8 @@ class Ledger {
   bool is_stored(RecordId id) const { return writes_[records_[id].write] == Fate::stored; }
   // Whether varve has to keep the record, and whether it also has to serve it.
   bool is_owed(RecordId id) const;
+  // A queue holds back retention, so it must also get the records that would have expired.
+  bool must_be_worked_on(RecordId id) const;
   bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
   bool may_be_lost(RecordId id) const { return records_[id].may_be_lost; }
   bool has_excuses(std::optional<PartitionId> in = std::nullopt) const;

@@ -78,7 +78,7 @@ void QueueLedger::see_dead_letter(const Ledger& ledger, const RecordView& letter
 
 std::optional<RecordId> QueueLedger::first_unfinished(const Ledger& ledger) const {
   for (const auto& [id, job] : jobs_)
-    if (job.is_owed && !job.may_be_accepted && !job.is_dead_letter && ledger.must_be_readable(id))
+    if (job.is_owed && !job.may_be_accepted && !job.is_dead_letter && ledger.must_be_worked_on(id))
       return id;
   return std::nullopt;
 }
@@ -159,6 +159,13 @@ bool freeze_queue(Scene& scene, QueueLedger::Freeze how) {
 }
 
 void set_up_queue(World& world) {
+  if (!world.features.queues) {
+    return require_success(world, "configuring the share group", [](stream::Broker& broker) {
+      return broker.configure_group("workers", {{"errors.deadletterqueue.topic.name", ""},
+                                                {"share.redelivery.backoff.ms", "0"},
+                                                {"share.retention.hold.enable", "false"}});
+    });
+  }
   const int replicas = std::min(3, world.features.nodes);
   stream::TopicOptions options = options_of({dead_letter_topic, 1, replicas, replicas / 2 + 1});
   options.replicas = static_cast<std::uint32_t>(replicas);
@@ -166,6 +173,12 @@ void set_up_queue(World& world) {
     return broker.create_topic(dead_letter_topic, options);
   });
   configure_queue(world, jobs_waiting_max);
+  std::vector<std::string> topics;
+  for (const Topic& topic : world.topics) topics.push_back(topic.name);
+  require_success(world, "creating the queue", [&](stream::Broker& broker) -> Result<void> {
+    VARVE_TRY(broker.share_consumer(topics, {.group = "workers"}));
+    return {};
+  });
 }
 
 void raise_queue_budget(World& world) { configure_queue(world, 100'000); }

@@ -75,6 +75,7 @@ class JobLocks {
 
 // Counts the situation, if this node coordinates.
 void notice_full_queue(stream::Broker& broker);
+// Without `--with queues`, the group gets Kafka's rules: it skips records, and holds none.
 void set_up_queue(World& world);
 // The remedy for `queue-full`. Failing jobs fill the small budget, and so pace the queue.
 void raise_queue_budget(World& world);

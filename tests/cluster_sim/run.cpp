@@ -72,7 +72,7 @@ void set_up(World& world) {
       violate("a healthy cluster serves requests", "creating " + topic.name);
     world.durability.promise({Table::metadata, "topic/" + topic.name});
   }
-  if (world.features.queues) set_up_queue(world);
+  if (world.features.share_group) set_up_queue(world);
   if (!world.features.is_light) store_keepsakes(world);
   await_health(world);
 }

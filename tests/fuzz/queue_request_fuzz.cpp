@@ -266,7 +266,9 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
     return Work{step, "q", member, {"t"}, 0, {.offset = offset}};
   };
   const Change create{
-      .name = "q", .configs = {{"errors.deadletterqueue.topic.name", "d"}}, .topics = {"t"}};
+      .name = "q",
+      .configs = {{"errors.deadletterqueue.topic.name", "d"}, {"share.redelivery.backoff.ms", "0"}},
+      .topics = {"t"}};
   const Change alter{
       .kind = Change::Kind::alter,
       .name = "q",

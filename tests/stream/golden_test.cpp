@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "stream/client/queue_topics.hpp"
 #include "stream/rig.hpp"
+#include "stream/share/queue_topics.hpp"
 #include "support/paths.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"

@@ -84,6 +84,7 @@ TEST_CASE("share groups: only the records that a consumer has returned count as 
   Rig rig;
   enqueue_records(rig, "t", 4);
   CHECK(code_of(rig.broker->share_consumer({"t"}, {})) == Errc::invalid_group_id);
+  rig.broker->configure_group("t", {{"share.redelivery.backoff.ms", "0"}}).value();
   auto consumer = rig.broker->share_consumer({"t"}, {"t"}).value();
   const Location first = consumer.next(patience).value()->location();
   CHECK(consumer.acknowledge(first));
@@ -138,7 +139,7 @@ TEST_CASE("share groups: settings are checked and stored") {
   const Record recent{};
   REQUIRE(rig.produce(encode_batch({&recent, 1}, rig.clock->now() - 1h).value()).status.ok());
   CHECK(ShareWorker(rig, "t").take() == "2-3x1");
-  rig.broker->configure_group("t", {}).value();
+  rig.broker->configure_group("t", {}, {reset}).value();
   CHECK(configured_groups(rig.service().catalog()).empty());
 }
 

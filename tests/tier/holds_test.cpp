@@ -57,6 +57,21 @@ TEST_CASE("holds: archived segments yield to a full disk, and pending ones do no
   CHECK(site.read() == values);
 }
 
+TEST_CASE("holds: a queue keeps its jobs in the archive, but not on the disk", "[tier]") {
+  Site site(GENERATE(1, 3));
+  stream::TopicConfig config = Site::tiered();
+  config["retention.bytes"] = "1";
+  site.create(config);
+  auto worker = site.broker().share_consumer({"t"}, {.group = "q", .records_max = 1}).value();
+  const Strings values = site.write("job", 60);
+  for (int i = 0; i < 30; ++i) worker.acknowledge(worker.next(1min).value()->location()).value();
+  worker.commit().value();
+  const auto start = [&] { return site.offset(stream::ListOffset::earliest); };
+  CHECK(comes_true([&] { return site.local_start(1) > 40 && start() > 15; }));
+  CHECK_FALSE(comes_true([&] { return start() > 30; }, 2s));
+  CHECK(site.read(30) == Strings(values.begin() + 30, values.end()));
+}
+
 TEST_CASE("holds: in an outage a retired copy yields only what was archived", "[tier]") {
   Site site(3);
   site.create(Site::tiered("-1"));

@@ -66,12 +66,15 @@ class VARVE_EXPORT Broker {
   Result<std::vector<TopicInfo>> topics() const;
   Result<std::vector<GroupInfo>> groups() const;
 
-  // Deletes a group's offsets. Errors: Errc::non_empty_group, Errc::group_id_not_found.
+  // Deletes a group's offsets, and ends a queue's hold on retention. Errors: Errc::non_empty_group,
+  // Errc::group_id_not_found.
   Result<void> remove_group(std::string_view name);
 
-  // Replaces all settings of a group, which need not exist yet. They outlive remove_group(). Errors:
+  // Sets `config` for a group, which need not exist yet, and returns the settings named in `resets`
+  // to their defaults. The others stay as they are. Settings outlive remove_group(). Errors:
   // Errc::invalid_config, Errc::invalid_request (a bad name), Errc::policy_violation (a limit).
-  Result<void> configure_group(std::string_view name, const GroupConfig& config);
+  Result<void> configure_group(std::string_view name, const GroupConfig& config,
+                               const std::vector<std::string>& resets = {});
 
   // The open transactions, ordered by id.
   Result<std::vector<TransactionInfo>> transactions() const;
@@ -87,7 +90,8 @@ class VARVE_EXPORT Broker {
   // BrokerOptions::auto_create_topics is off.
   Result<Consumer> consumer(std::vector<std::string> topics, ConsumerOptions options = {});
 
-  // Joins a share group. Errors: those of consumer(); Errc::invalid_group_id;
+  // Joins a share group. A missing one is created as a queue, with its dead-letter topic. Errors:
+  // those of consumer() and create_topic(); Errc::invalid_group_id;
   // Errc::group_id_not_found if a consumer group has the name; Errc::group_max_size_reached and
   // Errc::policy_violation name a limit; Errc::unsupported_version while a cluster is upgraded.
   Result<ShareConsumer> share_consumer(std::vector<std::string> topics,

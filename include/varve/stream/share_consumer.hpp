@@ -18,11 +18,13 @@
 namespace varve::inline v0::stream {
 
 // Group settings by Kafka's names, such as {"share.record.lock.duration.ms", "60000"}, as listed in
-// docs/broker/queues.md.
+// docs/reference/queues.md.
 using GroupConfig = std::map<std::string, std::string, std::less<>>;
 
 struct ShareConsumerOptions {
-  std::string group{};  // required; its members may include Kafka's share consumers
+  // Required. Its members may include Kafka's share consumers. A missing group is created as a queue:
+  // failed jobs back off and then go to the topic GROUP-dead, and retention keeps unfinished ones.
+  std::string group{};
 
   // These apply unless the group sets share.isolation.level and share.auto.offset.reset. The start
   // is fixed when any member first reads a partition.

@@ -71,7 +71,7 @@ void add_queue_flags(Command& command, QueueRequest& request) {
   };
   const auto delay = time_between({}, std::chrono::hours(7 * 24));
   number("--backoff", "DURATION", "share.redelivery.backoff.ms", delay,
-         "Delay of a failed job; it doubles with each delivery");
+         "Delay of a failed job, 1s by default; it doubles with each delivery");
   number("--backoff-max", "DURATION", "share.redelivery.backoff.max.ms", delay,
          "Where the delay stops doubling");
   number("--deliveries", "N", "share.delivery.count.limit", count_between(2, INT16_MAX),
@@ -81,7 +81,8 @@ void add_queue_flags(Command& command, QueueRequest& request) {
          "How long a silent worker keeps its job");
   const Flag letters = command.option(
       "--dead-letters", "TOPIC", std::bind_front(set_dead_letters, std::ref(configs)),
-      "Keep jobs that fail for good in this topic, and create it if it is missing");
+      "Keep jobs that fail for good in this topic, and create it if it is missing (default: "
+      "QUEUE-dead)");
   command.flag("--no-dead-letters", request.no_dead_letters, "Drop jobs that fail for good")
       .excludes(letters);
   const auto set_pair = [&configs](const std::string& text) -> Result<void> {
@@ -98,7 +99,7 @@ void add_queue_flags(Command& command, QueueRequest& request) {
 QueueChange queue_change(QueueChange::Kind kind, const QueueRequest& request) {
   QueueChange change{kind, request.name, {}, request.topics};
   for (const std::string& key : request.resets) change.configs.push_back({normalized(key)});
-  if (request.no_dead_letters) change.configs.push_back({dead_letter_key});
+  if (request.no_dead_letters) change.configs.push_back({dead_letter_key, ""});
   for (const auto& [key, value] : request.configs) change.configs.push_back({key, value});
   return change;
 }

@@ -155,11 +155,9 @@ class QueueWorker {
     const bool is_last = job.deliveries >= job.deliveries_max.value_or(INT32_MAX);
     const bool has_failed = verdict == Step::reject || (verdict == Step::release && is_last);
     if (!has_failed || !job.has_dead_letters.has_value()) return;
-    if (*job.has_dead_letters) return complain(name + " is not retried, and becomes a dead letter");
-    complain(
-        fmt::format("warning: {} is dropped for good; to keep such jobs, run 'varve queue alter {} "
-                    "--dead-letters TOPIC'",
-                    name, request_.name));
+    complain(name + (*job.has_dead_letters
+                         ? " is not retried, and becomes a dead letter"
+                         : " is dropped, because the queue has no dead-letter topic"));
   }
 
   Result<void> run_job(const Job& job, std::chrono::milliseconds renewal, const StopSignals& stop) {

@@ -34,6 +34,10 @@ class ClusterNode final : public stream::BrokerNode {
   std::shared_ptr<stream::Partition> find_partition(const TopicPartition& id) const override;
   Status missing(const TopicPartition& id) const override;
   void coordinate(stream::CoordinatorRequest sent) override;
+  void describe_shares(const std::string& group,
+                       Done<stream::ShareGroupDescription> done) override {
+    peers_.describe_shares(group, std::move(done));
+  }
   void count(stream::BrokerCounters& counters) const override;
   stream::Holds holds() override;
 

@@ -76,6 +76,12 @@ void Peers::supersede(const std::optional<stream::Subject>& subject) {
   if (subject) server_->supersede(*subject);
 }
 
+void Peers::describe_shares(const std::string& group,
+                            stream::Done<stream::ShareGroupDescription> done) {
+  router_->request(std::nullopt, stream::DescribeShareGroup{group}, std::move(done),
+                   {internal_retry_time, internal_retry_time});
+}
+
 void Peers::rewind_offsets(const stream::RewindOffsets& request,
                            stream::Done<stream::Status> done) {
   const bool needless =

@@ -85,6 +85,7 @@ class VARVE_EXPORT Peers {
   void fence_transaction(const stream::FenceTransaction& request, stream::Done<stream::Errc> done);
   void owes_marker(std::int64_t producer_id, const stream::TopicPartition& partition,
                    stream::Done<Result<bool>> done);
+  void describe_shares(const std::string& group, stream::Done<stream::ShareGroupDescription> done);
   void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
   // For Inquiry.

@@ -77,6 +77,7 @@ void with_queue(Exchange& exchange, Operation operation,
 }
 
 void apply_queue_change(Exchange& exchange, stream::QueueChange change) {
+  change.add_defaults(exchange.catalog());
   for (const auto& [operation, type, name] : auth::acls_to_change(change))
     exchange.authorize(operation, type, name);
   change.new_topics = change.missing_topics(exchange.catalog());

@@ -92,6 +92,7 @@ void handle(Call& call, wire::VarveChangeQueueRequest& request,
   if (request.kind < Kind::create || request.kind > Kind::remove)
     return set_status(response, {Code::invalid_request, "the kind of change is unknown"});
   stream::QueueChange change = to_queue_change(request);
+  change.add_defaults(call.catalog());
   set_status(response, authorize_all(call, auth::acls_to_change(change)));
   if (response.error != Code::none) return;
   change.new_topics = change.missing_topics(call.catalog());

@@ -95,7 +95,8 @@ class VARVE_EXPORT Catalog {
   // is atomic, has at most 256 KiB, and is visible once it is on disk. The revision grows with each
   // write to any space, before `done` is called: compare it to know when a cache is stale.
   std::optional<std::string> value(std::string_view space, std::string_view key) const;
-  std::vector<KeyValue> values(std::string_view space) const;  // ordered by key
+  // Those whose key begins with `prefix`, ordered by key.
+  std::vector<KeyValue> values(std::string_view space, std::string_view prefix = {}) const;
   virtual std::uint64_t values_revision() const = 0;
   virtual void write_values(std::string space, std::vector<KeyValue> changes,
                             Done<Status> done) = 0;

@@ -12,6 +12,7 @@
 #include "stream/client/topic_replication.hpp"
 #include "stream/node/local_node.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/share/queue_topics.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -173,14 +174,25 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
 Result<void> Broker::remove_group(std::string_view name) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  const auto error = service_->ask(DeleteGroup{std::string(name)});
-  return Status{error, "group '" + std::string(name) + "'"}.result();
+  const std::string group(name);
+  const Errc error = service_->ask(DeleteGroup{group});
+  // Also for a missing group, so that a repeated call completes an interrupted one.
+  if (error == Errc::none || error == Errc::group_id_not_found) {
+    Catalog& catalog = service_->catalog();
+    const auto ended = wait_for<Status>([&](auto done) {
+      store_queue_topics(catalog, group, stored_queue_topics(catalog, group), false, done);
+    });
+    VARVE_TRY(ended.result());
+  }
+  return Status{error, "group '" + group + "'"}.result();
 }
 
-Result<void> Broker::configure_group(std::string_view name, const GroupConfig& config) {
+Result<void> Broker::configure_group(std::string_view name, const GroupConfig& config,
+                                     const std::vector<std::string>& resets) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  AlterConfigRequest request{std::string(name), {}, true};
+  AlterConfigRequest request{std::string(name)};
+  for (const std::string& key : resets) request.changes.push_back({key, ConfigOp::remove});
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto status = wait_for<Status>(
       [&](auto done) { alter_group_config(service_->catalog(), request, std::move(done)); });

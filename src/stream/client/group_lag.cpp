@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "stream/base/executor.hpp"
-#include "stream/client/queue_topics.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/share/queue_topics.hpp"
 
 namespace varve::inline v0::stream {
 namespace {

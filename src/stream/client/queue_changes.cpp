@@ -12,9 +12,9 @@
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
 #include "stream/client/queue_status.hpp"
-#include "stream/client/queue_topics.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/share/queue_topics.hpp"
 #include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::stream {
@@ -93,7 +93,9 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     if (!exists && group.status.code != Errc::group_id_not_found) return finish(group.status);
     if (change_.kind == QueueChange::Kind::remove) {
       if (exists) return service_.send(DeleteGroup{change_.name}, next(&QueueChanger::on_deleted));
-      if (has_share_settings(service_.catalog(), change_.name)) return on_deleted(Errc::none);
+      const Catalog& catalog = service_.catalog();
+      if (has_share_settings(catalog, change_.name) || is_queue(catalog, change_.name))
+        return on_deleted(Errc::none);
     }
     if (!exists && !creates()) return finish(unknown_queue(change_.name));
     const auto has_started = [](const ShareProgress& one) { return one.start >= 0; };
@@ -274,6 +276,18 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
 };
 
 }  // namespace
+
+void QueueChange::add_defaults(const Catalog& catalog) {
+  const bool is_new = !is_queue(catalog, name);
+  if (is_new && topics.empty()) return;
+  for (ConfigChange& one : settings)
+    if (one.name == dead_letter_setting && one.op == ConfigOp::remove)
+      one = {one.name, ConfigOp::set, default_dead_letter_topic(name)};
+  if (!is_new) return;
+  for (ConfigChange& one : missing_queue_settings(catalog, name))
+    if (std::ranges::count(settings, one.name, &ConfigChange::name) == 0)
+      settings.push_back(std::move(one));
+}
 
 std::string QueueChange::dead_letter_topic() const {
   std::string topic;

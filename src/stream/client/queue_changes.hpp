@@ -21,6 +21,9 @@ struct VARVE_EXPORT QueueChange {
   ResetTarget start{};                    // only to create
   std::vector<std::string> new_topics{};  // the only topics that it may create
 
+  // Names what a new queue gets by default, and the dead-letter topic that a reset returns to. Call
+  // it before authorizing the change.
+  void add_defaults(const Catalog& catalog);
   std::string dead_letter_topic() const;  // empty unless it sets one
   // Those of `topics` and the dead-letter topic that this node does not know.
   std::vector<std::string> missing_topics(const Catalog& catalog) const;

@@ -9,9 +9,9 @@
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
 #include "stream/client/group_lag.hpp"
-#include "stream/client/queue_topics.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/share/queue_topics.hpp"
 
 namespace varve::inline v0::stream {
 namespace {

@@ -1,16 +1,56 @@
 #include "varve/stream/share_consumer.hpp"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 
 #include <fmt/format.h>
 
 #include "stream/base/context.hpp"
 #include "stream/client/acquired_records.hpp"
+#include "stream/share/queue_topics.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/stream/broker.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+// Makes a missing group a queue, and gives a queue the consumer's topics. A group that a Kafka client
+// has created keeps Kafka's defaults, unless it asks to hold back retention. Each step can be repeated.
+Result<void> prepare_queue(Service& service, const std::string& group,
+                           const std::vector<std::string>& topics) {
+  Catalog& catalog = service.catalog();
+  const GroupSettings settings = group_settings(catalog, group);
+  if (!is_queue(catalog, group)) {
+    const GroupDescription found = service.ask(DescribeGroup{group});
+    if (found.error != Errc::none) return Error(found.error, "share group '" + group + "'");
+    const bool converts = found.protocol_type == "share" && settings.holds_retention;
+    if (found.state != GroupState::dead && !converts) return {};
+  }
+  const AlterConfigRequest defaults{group, missing_queue_settings(catalog, group)};
+  std::string letters = settings.dead_letter_topic;
+  for (const ConfigChange& one : defaults.changes) {
+    if (one.name != dead_letter_setting) continue;
+    letters = one.value;
+    const auto created =
+        wait_for<TopicResult>([&](auto done) { catalog.create_topic({letters}, std::move(done)); });
+    if (created.status.ok() || created.status.code == Errc::topic_already_exists) continue;
+    return Error(created.status.code, fmt::format("cannot create the dead-letter topic '{}': {}",
+                                                  letters, created.status.message));
+  }
+  if (!defaults.changes.empty()) {
+    const auto stored = wait_for<Status>(
+        [&](auto done) { alter_group_config(catalog, defaults, std::move(done)); });
+    VARVE_TRY(stored.result());
+  }
+  std::set<std::string> added(topics.begin(), topics.end());
+  added.erase(letters);
+  for (const std::string& name : stored_queue_topics(catalog, group)) added.erase(name);
+  return wait_for<Status>([&](auto done) { store_queue_topics(catalog, group, added, true, done); })
+      .result();
+}
+
+}  // namespace
 
 struct ShareConsumer::Impl {
  public:
@@ -243,8 +283,9 @@ Result<ShareConsumer> Broker::share_consumer(std::vector<std::string> topics,
                                              ShareConsumerOptions options) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  if (options.group.empty())
-    return Error(Errc::invalid_group_id, "set ShareConsumerOptions::group");
+  constexpr std::size_t group_bytes_max = 4096;
+  if (options.group.empty() || options.group.size() > group_bytes_max)
+    return Error(Errc::invalid_group_id, "set ShareConsumerOptions::group to 1 to 4096 bytes");
   if (options.records_max == 0)
     return Error(Errc::invalid_request, "ShareConsumerOptions::records_max must be at least 1");
   if (!service_->catalog().supports(Feature::share_groups))
@@ -254,6 +295,7 @@ Result<ShareConsumer> Broker::share_consumer(std::vector<std::string> topics,
         [&](auto done) { service_->catalog().resolve_topic(name, true, std::move(done)); });
     VARVE_TRY(resolved.status.result());
   }
+  VARVE_TRY(prepare_queue(*service_, options.group, topics));
   auto impl =
       std::make_unique<ShareConsumer::Impl>(service_, std::move(topics), std::move(options));
   VARVE_TRY(impl->heartbeat());

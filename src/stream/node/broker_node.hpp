@@ -1,6 +1,7 @@
 // BrokerNode: owns the parts of one broker. It is a LocalNode or a ClusterNode.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "stream/base/broker_clock.hpp"
 #include "stream/base/context.hpp"
 #include "stream/base/timed_store.hpp"
+#include "stream/node/queue_holds.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
@@ -43,6 +45,8 @@ class VARVE_EXPORT BrokerNode {
   virtual Status missing(const TopicPartition& id) const = 0;
   // Gives a client's request to this node's coordinator.
   virtual void coordinate(CoordinatorRequest sent) = 0;
+  // Asks the coordinator, wherever it is.
+  virtual void describe_shares(const std::string& group, Done<ShareGroupDescription> done) = 0;
   // Sets the numbers of topics, partitions, groups and open transactions.
   virtual void count(BrokerCounters& counters) const = 0;
   // All that keeps data on this node's disk. Unlike the other members, it waits for the disk.
@@ -54,6 +58,7 @@ class VARVE_EXPORT BrokerNode {
       : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {
     if (auto& store = context_.options.tier.store)
       store = make_timed_store(store, context_.outcomes);
+    partition_ports_.add_queue_holds = std::bind_front(&QueueHolds::add_to, &queue_holds_);
   }
 
   Holds holds_in(const std::vector<std::shared_ptr<Partition>>& partitions) {
@@ -68,6 +73,7 @@ class VARVE_EXPORT BrokerNode {
     repeat(context_.options.expiration_interval, &BrokerNode::expire);
     repeat(std::chrono::seconds(5), &BrokerNode::close_idle_files);
     repeat(std::chrono::seconds(1), &BrokerNode::review);
+    repeat(QueueHolds::interval, &BrokerNode::follow_queues);
     if (context_.clock) repeat(std::chrono::seconds(5), &BrokerNode::report_clock);
   }
   virtual void expire() = 0;
@@ -78,6 +84,10 @@ class VARVE_EXPORT BrokerNode {
 
  private:
   void report_clock() { context_.clock->report(context_); }
+
+  void follow_queues() {
+    if (!context_.closed) queue_holds_.refresh();
+  }
 
   void review() {
     const std::unique_lock lock(review_mutex_, std::try_to_lock);
@@ -96,6 +106,7 @@ class VARVE_EXPORT BrokerNode {
   }
 
   BackupServer backups_{context_};
+  QueueHolds queue_holds_{*this};
   std::mutex review_mutex_;
   Task review_;
 };

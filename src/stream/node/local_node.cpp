@@ -127,6 +127,10 @@ class LocalNode final : public BrokerNode {
     for (std::size_t i = 0; i < unopened.size(); ++i) unopened[i]->settle(opened.slot(i));
   }
 
+  void describe_shares(const std::string& group, Done<ShareGroupDescription> done) override {
+    service_.send(DescribeShareGroup{group}, std::move(done));
+  }
+
   void count(BrokerCounters& counters) const override {
     catalog_.count(counters);
     shard_.count(counters);

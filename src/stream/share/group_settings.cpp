@@ -9,11 +9,14 @@
 
 #include "stream/base/features.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/share/queue_topics.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr const char* group_config_space = "groups";
+constexpr std::string_view backoff_setting = "share.redelivery.backoff.ms";
+constexpr std::string_view retention_hold_setting = "share.retention.hold.enable";
 
 template <auto Field, std::int64_t Min, std::int64_t Max>
 bool set_group_number(GroupSettings& settings, std::string_view value) {
@@ -158,11 +161,13 @@ constexpr GroupSetting known_group_settings[] = {
     {"share.redelivery.backoff.max.ms", "900000", ConfigType::int32,
      set_group_delay<&GroupSettings::backoff_max>,
      "The delay at which the back-off stops doubling, from 0 to 604800000.", nullptr, true},
-    {"share.redelivery.backoff.ms", "0", ConfigType::int32,
-     set_group_delay<&GroupSettings::backoff>,
+    {backoff_setting, "0", ConfigType::int32, set_group_delay<&GroupSettings::backoff>,
      "The delay before a record's second delivery, from 0 to 604800000.", nullptr, true},
     {"share.renew.acknowledge.enable", "true", ConfigType::boolean,
      set_group_flag<&GroupSettings::may_renew>, "Whether members may renew locks: true or false."},
+    {retention_hold_setting, "false", ConfigType::boolean,
+     set_group_flag<&GroupSettings::holds_retention>,
+     "Whether a queue's unfinished jobs and dead letters hold back retention: true or false."},
     {"share.session.timeout.ms", "45000", ConfigType::int32,
      set_group_time<&GroupSettings::session_timeout>,
      "The time after which a silent member is removed, from 10 to 3600000."},
@@ -191,6 +196,16 @@ std::optional<std::string> stored_group_setting(const Catalog& catalog, const Gr
   WireReader in = WireReader::versioned(*stored);
   std::string value = in.string();
   return in.done() ? std::optional(std::move(value)) : std::nullopt;
+}
+
+// Nullopt where a queue has Kafka's default.
+std::optional<std::string> queue_default(const Catalog& catalog, const GroupSetting& setting,
+                                         const std::string& queue) {
+  if (setting.needs_retries && !catalog.supports(Feature::share_retries)) return std::nullopt;
+  if (setting.name == backoff_setting) return "1000";
+  if (setting.name == dead_letter_setting) return default_dead_letter_topic(queue);
+  if (setting.name == retention_hold_setting) return "true";
+  return std::nullopt;
 }
 
 Status plan_group_config(const Catalog& catalog, const AlterConfigRequest& request,
@@ -238,12 +253,34 @@ std::optional<std::string> missing_dead_letter_topic(const Catalog& catalog,
 
 }  // namespace
 
+std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const std::string& queue) {
+  std::vector<ConfigChange> changes;
+  for (const GroupSetting& setting : known_group_settings) {
+    const auto value = queue_default(catalog, setting, queue);
+    // That release would not delete this one with the queue.
+    if (value && setting.name != retention_hold_setting &&
+        !stored_group_setting(catalog, setting, queue))
+      changes.push_back({std::string(setting.name), ConfigOp::set, *value});
+  }
+  return changes;
+}
+
+std::string default_dead_letter_topic(const std::string& queue) {
+  constexpr std::size_t stem_bytes_max = 244;
+  std::string name = queue.substr(0, stem_bytes_max);
+  const auto is_illegal = [](char c) { return c != '.' && !check_topic_name({&c, 1}).ok(); };
+  std::ranges::replace_if(name, is_illegal, '_');
+  return name + "-dead";
+}
+
 GroupSettings group_settings(const Catalog& catalog, const std::string& group,
                              GroupSettings defaults) {
+  const bool has_queue_defaults = is_queue(catalog, group);
   for (const GroupSetting& setting : known_group_settings) {
     if (setting.is_inert) continue;
-    if (const auto value = stored_group_setting(catalog, setting, group))
-      setting.set(defaults, *value);
+    auto value = stored_group_setting(catalog, setting, group);
+    if (!value && has_queue_defaults) value = queue_default(catalog, setting, group);
+    if (value) setting.set(defaults, *value);
   }
   return defaults;
 }
@@ -274,12 +311,14 @@ std::map<std::string, std::string> missing_dead_letter_topics(const Catalog& cat
 
 std::vector<ConfigEntry> describe_group_config(const Catalog& catalog, const std::string& group) {
   std::vector<ConfigEntry> entries;
+  const bool has_queue_defaults = is_queue(catalog, group);
   for (const GroupSetting& setting : known_group_settings) {
     const auto value = stored_group_setting(catalog, setting, group);
-    const std::string fallback =
+    std::string fallback =
         setting.default_value != nullptr
             ? setting.default_value
             : std::to_string((catalog.options().groups.*setting.broker_default).count());
+    if (has_queue_defaults) fallback = queue_default(catalog, setting, group).value_or(fallback);
     entries.push_back({std::string(setting.name), value.value_or(fallback),
                        value ? group_config_source : ConfigSource::built_in, fallback, setting.type,
                        false, setting.help});

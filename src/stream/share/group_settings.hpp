@@ -33,13 +33,21 @@ struct GroupSettings {
   Millis backoff_max = ShareRetryRules().backoff_max;
   std::string dead_letter_topic{};
   bool copies_dead_letters = true;
+  bool holds_retention = false;
 
   ShareRetryRules retry_rules() const {
     return {backoff, backoff_max, dead_letter_topic, waiting_max};
   }
 };
 
-// `defaults` with what the group sets.
+// A queue has defaults of its own; see queue_topics.hpp. Returns changes that store those which it
+// does not set, because a node of release 0.5 applies only stored settings.
+std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const std::string& queue);
+
+// NAME-dead, with '_' for what a topic's name cannot have.
+std::string default_dead_letter_topic(const std::string& queue);
+
+// `defaults`, with those of a queue if the group is one, and with what the group sets.
 VARVE_EXPORT GroupSettings group_settings(const Catalog& catalog, const std::string& group,
                                           GroupSettings defaults = {});
 

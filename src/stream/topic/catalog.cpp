@@ -68,10 +68,10 @@ std::optional<std::string> Catalog::value(std::string_view space, std::string_vi
   return get(value_key(space, key));
 }
 
-std::vector<KeyValue> Catalog::values(std::string_view space) const {
-  const std::string prefix = value_key(space, "");
-  std::vector<KeyValue> found = scan(prefix);
-  for (KeyValue& one : found) one.key.erase(0, prefix.size());
+std::vector<KeyValue> Catalog::values(std::string_view space, std::string_view prefix) const {
+  const std::string first = value_key(space, prefix);
+  std::vector<KeyValue> found = scan(first);
+  for (KeyValue& one : found) one.key.erase(0, first.size() - prefix.size());
   return found;
 }
 

@@ -2,7 +2,7 @@
 #include "cluster/golden_samples.hpp"
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/deployment.hpp"
-#include "stream/share_retry_suite.hpp"
+#include "stream/queue_suite.hpp"
 #include "varve/log.hpp"
 
 namespace varve::stream::suite {
@@ -20,7 +20,9 @@ TEST_CASE("cluster suite: share groups follow the rules, also through a fail-ove
           Errc::none);
   const ShareWorker reader(rig, "configured");
   const std::int32_t controller = rig.service().catalog().cluster()->controller;
-  rig.nodes[std::max(controller, 2)].configure_group("configured", {}).value();
+  rig.nodes[std::max(controller, 2)]
+      .configure_group("configured", {}, {"share.auto.offset.reset"})
+      .value();
   CHECK(reader.take() == "0-1x1");
 
   check_share_recovery(rig, [&] { rig.nodes.stop(rig.coordinator_node()); });
@@ -35,6 +37,20 @@ TEST_CASE("cluster suite: delays and dead letters survive a fail-over", "[cluste
   check_share_delays(rig, rig.nodes[1]);
   check_dead_letters(rig);
   check_retry_recovery(rig, [&] { rig.nodes.stop(rig.coordinator_node()); });
+}
+
+TEST_CASE("cluster suite: retention on every replica keeps what a queue needs",
+          "[cluster][suite]") {
+  Deployment rig(3);
+  const auto nodes = [&] {
+    return std::vector{&rig.nodes.service(1), &rig.nodes.service(2), &rig.nodes.service(3)};
+  };
+  const auto restart = [&] {
+    for (const std::int32_t id : {1, 2, 3}) rig.nodes.stop(id);
+    rig.start();
+  };
+  check_queue_holds(
+      rig, [&]() -> Broker& { return rig.nodes[1]; }, nodes, restart);
 }
 
 std::string stored_share_retries() {

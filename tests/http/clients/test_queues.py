@@ -140,14 +140,24 @@ class Queues(QueueTest):
             self.assertEqual((seen.count(" secret\n"), "VARVE_USER=admin" in seen), (count, True))
 
     def test_a_worker_says_when_a_job_ends_for_good(self):
-        self.varve("queue create NAME --deliveries 2")
+        self.varve("queue create NAME --deliveries 2 --no-dead-letters")
         self.produce(self.name, ["1", "65", "0"])
         _, errors = self.warnings("queue work NAME", "sh", "-c", 'exit "$(cat)"')
-        self.assertEqual((errors.count("exit code"), errors.count("dropped for good")), (3, 2))
-        self.varve("queue alter NAME --dead-letters NAME-dead")
+        self.assertEqual((errors.count("exit code"), errors.count("is dropped")), (3, 2))
+        self.varve("queue alter NAME --reset " + LETTERS)
         self.produce(self.name, ["a"])
         _, errors = self.warnings("queue work NAME", *REJECT)
         self.assertEqual(("becomes a dead letter" in errors, "dropped" in errors), (True, False))
+
+    def test_a_queue_keeps_failed_jobs_by_default(self):
+        created = self.call("POST", "/v1/queues", {"name": self.name}, status=201)
+        self.assertEqual(created["created_topics"], [self.name, self.dead])
+        config = {one["name"]: one["value"] for one in self.call("GET", self.queue)["config"]}
+        self.assertEqual((config[BACKOFF], config["share.retention.hold.enable"]), ("1000", "true"))
+        self.call("POST", self.queue + "/config", {"config": {"share.delivery.count.limit": 2}})
+        self.produce(self.name, ["1", "65"])
+        self.varve("queue work NAME", "sh", "-c", 'exit "$(cat)"')
+        self.assertEqual(self.jobs(), [0, 0, 0, 2])
 
     def test_start_and_settings(self):
         self.create(self.name, 2)
@@ -170,7 +180,8 @@ class Queues(QueueTest):
         self.assertEqual(self.audited()[-4:], [
             ("delete_queue", ""),
             ("create_queue",
-             f"topics={self.name} start=earliest share.delivery.count.limit=3 {BACKOFF}=1000"),
+             f"topics={self.name} start=earliest share.delivery.count.limit=3 {BACKOFF}=1000 "
+             f"{LETTERS}={self.dead}"),
             ("alter_queue", f"-{BACKOFF} share.record.lock.duration.ms=60000"),
             ("alter_queue", f"{LETTERS}={self.dead}")])
 
@@ -298,8 +309,7 @@ class Queues(QueueTest):
                 self.varve("acl create --principal alice --operation " + permission)
 
         self.assertEqual(self.call("GET", "/v1/queues", None, alice)["queues"], [])
-        grant_in_turn("queue create NAME --dead-letters NAME-dead",
-                      ("POST", "/v1/queues", {"name": self.name, "config": {LETTERS: self.dead}}),
+        grant_in_turn("queue create NAME", ("POST", "/v1/queues", {"name": self.name}),
                       "alter-configs --group NAME", "read --group NAME", "read --topic NAME",
                       "write --topic NAME-dead", "create --topic NAME", "create --topic NAME-dead")
         self.varve("queue create NAME --dead-letters NAME-dead", user="alice")
