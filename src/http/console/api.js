@@ -21,7 +21,7 @@
  * @typedef {{records: LogRecord[], next_offset: number, start_offset: number,
  *   end_offset: number}} RecordPage
  * @typedef {{name: string, state: string, member_count: number, lag: number, held_back?: number,
- *   type?: 'share'}} Group
+ *   partitions_offline?: number, type?: 'share'}} Group
  * @typedef {{id: string, client_id: string, host: string,
  *   assignment: {topic: string, partition: number}[]}} Member
  * @typedef {{topic: string, partition: number, offset: number, end_offset: number,
@@ -60,26 +60,49 @@ export const groupPath = (name) => `v1/groups/${encodeURIComponent(name)}`;
 /** @param {string} name */
 export const queuePath = (name) => `v1/queues/${encodeURIComponent(name)}`;
 
+// A server that hangs must not leave old figures on a page as if they were current.
+const READ_TIMEOUT_MS = 30_000;
+const UNKNOWN_OUTCOME = 'Unknown outcome: the server did not reply. Check whether the change was made before you repeat it.';
+
+/** The server's refusal of a request. */
+export class Refusal extends Error {
+  /** @param {{code: string, message: string}} error */
+  constructor({ code, message }) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** @param {unknown} error */
+export const isOutOfRange = (error) => error instanceof Refusal && error.code === 'offset_out_of_range';
+
 /**
- * Returns the parsed reply, or throws an Error whose message can be shown.
+ * Returns the parsed reply, or throws an Error whose message can be shown. A request is
+ * `repeatable` if it does not matter whether an attempt without a reply had an effect.
  * @param {string} path
- * @param {{method?: string, body?: object, signal?: AbortSignal}} [options]
+ * @param {{method?: string, body?: object, signal?: AbortSignal, repeatable?: boolean}} [options]
  * @returns {Promise<any>}
  */
-export async function request(path, { method = 'GET', body, signal } = {}) {
+export async function request(path, { method = 'GET', body, signal, repeatable = method === 'GET' } = {}) {
+  // A browser would resolve such a name, and so ask for something else.
+  if (/^[^?]*\/\.\.?(\/|\?|$)/.test(path)) throw new Error('A browser cannot address the names . and .. in a URL. Use the varve command.');
   // fetch refuses a base URL that has a user name in it.
   const url = new URL(path, location.origin + location.pathname);
+  const late = new AbortController();
+  const timer = method === 'GET' ? setTimeout(() => late.abort(), READ_TIMEOUT_MS) : undefined;
   const response = await fetch(url, {
     method,
-    signal,
+    signal: signal ? AbortSignal.any([signal, late.signal]) : late.signal,
     headers: body ? { 'Content-Type': 'application/json' } : {},
     body: body && JSON.stringify(body),
-  }).catch(() => {
-    throw new Error('Cannot reach the server. Check that it is running.');
-  });
-  const reply = response.status === 204 ? {} : await response.json().catch(() => null);
-  if (response.ok && reply) return reply;
-  throw new Error(reply?.error?.message ?? `Unexpected reply with status ${response.status}.`);
+  }).catch(() => null);
+  clearTimeout(timer);
+  const reply = response?.status === 204 ? {} : await response?.json().catch(() => null);
+  if (response?.ok && reply) return reply;
+  if (reply?.error?.message) throw new Refusal(reply.error);
+  // A proxy answers with 502 or 504 also after it has passed the request on.
+  if (!repeatable && (!response || response.ok || response.status >= 500)) throw new Error(UNKNOWN_OUTCOME);
+  throw new Error(response ? `Unexpected reply with status ${response.status}.` : 'Cannot reach the server. Check that it is running.');
 }
 
 /**
@@ -89,15 +112,33 @@ export async function request(path, { method = 'GET', body, signal } = {}) {
 export async function wholeRecord(topic, record, signal) {
   if (!record.truncated) return record;
   const { partition, offset, timestamp } = record;
-  /** @type {RecordPage} */
-  const { records: [whole] } = await request(
-    `${topicPath(topic)}/partitions/${partition}/records?from=${offset}&until=${offset + 1}`, { signal });
-  if (whole?.offset === offset && whole.timestamp === timestamp) return whole;
+  /** @type {LogRecord | undefined} */
+  const whole = await request(`${topicPath(topic)}/partitions/${partition}/records?from=${offset}&until=${offset + 1}`, { signal })
+    .then((page) => page.records[0], (error) => {
+      if (!isOutOfRange(error)) throw error;
+    });
+  // The fields keep the order that they have in a list.
+  if (whole?.offset === offset && whole.timestamp === timestamp) return { ...record, ...whole, truncated: undefined };
   throw new Error(`The record at offset ${offset} of partition ${partition} is no longer available. Refresh the list.`);
 }
 
 /** @type {(signal: AbortSignal) => Promise<Topic[]>} */
 export const listTopics = async (signal) => (await request('v1/topics', { signal })).topics;
+
+/**
+ * The first `pages` of the queues, and whether there are more.
+ * @type {(pages: number, signal?: AbortSignal) => Promise<{queues: Queue[], more: boolean}>}
+ */
+export async function listQueues(pages, signal) {
+  const queues = [];
+  let cursor = '';
+  for (let page = 0; page < pages && (cursor || !page); page += 1) {
+    const reply = await request(`v1/queues?cursor=${cursor}`, { signal });
+    queues.push(...reply.queues);
+    cursor = reply.next_cursor ?? '';
+  }
+  return { queues, more: cursor !== '' };
+}
 
 /**
  * @type {(signal: AbortSignal, limit: number, cursor?: string) =>

@@ -11,6 +11,15 @@ export function size(bytes) {
 }
 
 /**
+ * A sum over partitions, of which some may be offline. It is then a lower bound, or unknown.
+ * @type {(sum: number, offline: unknown, format?: (value: number) => string) => string}
+ */
+export function knownSum(sum, offline, format = count) {
+  if (!offline) return format(sum);
+  return sum > 0 ? `${format(sum)}+` : 'unknown';
+}
+
+/**
  * In the largest unit that fits, such as "1.5 hours".
  * @param {number} milliseconds
  */
@@ -20,6 +29,12 @@ export function duration(milliseconds) {
   const amount = count(milliseconds / length);
   return `${amount} ${unit}${amount === '1' ? '' : 's'}`;
 }
+
+/**
+ * The server writes a time as a number if it has no date.
+ * @param {string | number} timestamp
+ */
+export const timeOf = (timestamp) => (typeof timestamp === 'number' ? timestamp : Date.parse(timestamp));
 
 /**
  * Local time, with milliseconds.

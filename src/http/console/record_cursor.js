@@ -1,5 +1,5 @@
 // Reads several partitions page by page, forwards or backwards, merged by time.
-import { PREVIEW_BYTES, request, topicPath } from './api.js';
+import { PREVIEW_BYTES, isOutOfRange, request, topicPath } from './api.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
@@ -9,6 +9,8 @@ class PartitionCursor {
   /** @type {LogRecord[]} Fetched and not yet taken, in reading order. */
   buffer = [];
   done = false;
+  /** Whether records that it was to read forwards have been deleted. */
+  skipped = false;
 
   /**
    * @param {string} topic
@@ -19,7 +21,6 @@ class PartitionCursor {
    */
   constructor(topic, partition, from, share, signal) {
     this.path = `${topicPath(topic)}/partitions/${partition}/records`;
-    this.partition = partition;
     this.from = from;
     this.signal = signal;
     this.backwards = from === 'end';
@@ -30,18 +31,25 @@ class PartitionCursor {
     this.crowded = Infinity;
   }
 
-  /** @type {(from: string | number, max: number, until?: number) => Promise<import('./api.js').RecordPage>} */
+  /**
+   * An offset before the partition's start reads from that start, and one after its end reads nothing.
+   * @type {(from: string | number, max: number, until?: number) => Promise<import('./api.js').RecordPage>}
+   */
   async #get(from, max, until) {
-    /** @type {import('./api.js').RecordPage} */
-    const page = await request(
-      `${this.path}?from=${encodeURIComponent(from)}&max=${max}&until=${until ?? ''}&truncate=${PREVIEW_BYTES}`,
+    /** @type {(at: string | number) => Promise<import('./api.js').RecordPage>} */
+    const read = (at) => request(
+      `${this.path}?from=${encodeURIComponent(at)}&max=${max}&until=${until ?? ''}&truncate=${PREVIEW_BYTES}`,
       { signal: this.signal });
-    for (const record of page.records) record.partition = this.partition;
-    return page;
+    return read(from).catch(async (error) => {
+      if (!isOutOfRange(error)) throw error;
+      const first = await read('start');
+      return first.start_offset > Number(from) ? first : { ...first, records: [], next_offset: first.end_offset };
+    });
   }
 
   async #forward() {
     const page = await this.#get(this.from, this.share);
+    this.skipped ||= page.start_offset > Number(this.from);
     this.buffer = page.records;
     this.done = page.next_offset >= page.end_offset || `${page.next_offset}` === this.from;
     this.from = `${page.next_offset}`;
@@ -61,6 +69,7 @@ class PartitionCursor {
     while (next < end && records.length < this.share) {
       const page = await this.#get(next, this.share - records.length, end);
       records.push(...page.records);
+      this.left.start = page.start_offset;
       next = page.next_offset > next ? page.next_offset : end;
     }
     if (next < end) {
@@ -71,7 +80,7 @@ class PartitionCursor {
     this.stride = (end - begin) * (2 * records.length < this.share ? 4 : 1);
     this.buffer = records.reverse();
     this.left.end = begin;
-    this.done = begin <= start;
+    this.done = begin <= this.left.start;
   }
 
   async fill() {
@@ -93,6 +102,11 @@ export class RecordCursor {
     const share = Math.ceil(PAGE / partitions.length);
     this.cursors = partitions.map((partition) => new PartitionCursor(topic, partition, from, share, signal));
     this.direction = from === 'end' ? -1 : 1;
+  }
+
+  /** How many partitions have lost records that were asked for. */
+  get skipped() {
+    return this.cursors.filter((cursor) => cursor.skipped).length;
   }
 
   get done() {

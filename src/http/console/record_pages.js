@@ -27,10 +27,9 @@ export class RecordPages {
     let partitions = topic.partitions.filter(({ partition, error }) => (chosen ? `${partition}` === chosen : !error));
     const offline = chosen ? 0 : topic.partitions.length - partitions.length;
     if (offline) this.#omissions.push(`Offline partitions left out: ${count(offline)}`);
-    // An offset need not exist in every partition.
-    const holders = partitions.filter((one) => one.start_offset <= Number(from) && Number(from) <= one.end_offset);
-    if (holders.length) partitions = holders;
-    if (partitions.length > MERGED_MAX) partitions = partitions.filter((one) => one.start_offset < one.end_offset);
+    if (partitions.length > MERGED_MAX) {
+      partitions = partitions.filter((one) => Math.max(one.start_offset, Number(from) || 0) < one.end_offset);
+    }
     if (partitions.length > MERGED_MAX) {
       this.#omissions.push(`Only ${MERGED_MAX} partitions are merged: choose one, or search them all`);
     }
@@ -63,6 +62,7 @@ export class RecordPages {
       placeholder: this.#placeholder(),
       summary: [`Showing ${count(records.length)} of ${count(this.#records.length)} loaded records`,
         ...(isPartial ? [`The filter sees the first ${size(PREVIEW_BYTES)} of long records: search to cover all`] : []),
+        ...(this.#cursor.skipped ? [`Partitions whose earlier records are deleted: ${count(this.#cursor.skipped)}`] : []),
         ...this.#omissions].join('. '),
       problems: this.#error ? [this.#error] : [],
       more: !this.#cursor.done,

@@ -1,5 +1,6 @@
 // The fields that say which records are wanted: a filter in the browser, or a search on the server.
 import { h, select } from './dom.js';
+import { timeOf } from './format.js';
 import { bytesOf, hex, textOf, unescaped } from './record_bytes.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
@@ -95,7 +96,7 @@ export class RecordQuery {
   /** @param {LogRecord} record */
   matches({ timestamp, key, value, headers }) {
     const { from = -Infinity, until = Infinity } = this.#range;
-    const time = typeof timestamp === 'number' ? timestamp : Date.parse(timestamp);
+    const time = timeOf(timestamp);
     if (time < from || time >= until) return false;
     if (!this.text.value) return true;
     /** @type {Record<string, import('./api.js').Data[]>} */

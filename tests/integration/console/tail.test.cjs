@@ -1,6 +1,6 @@
 // The live tail through restarts and retention, on one node and in a cluster.
 const assert = require('node:assert/strict');
-const { openPage, shot, startCluster, step, until } = require('./harness.cjs');
+const { cleanUp, openPage, shot, startCluster, step, until } = require('./harness.cjs');
 
 async function suite(nodes, where) {
   const [node] = nodes;
@@ -111,7 +111,64 @@ async function suite(nodes, where) {
   });
 }
 
+async function partitionSuite([node], where) {
+  await node.call('POST', 'v1/topics', { name: 'wide', partitions: 6 });
+  const page = await openPage(node, 'permitted', '#/topics/wide');
+  const toggle = () => page.getByRole('button', { name: 'Live tail' }).click();
+  const shows = (wanted) => until(`the records from ${wanted[0]}`, async () =>
+    `${await page.locator('[data-label=Value]').allTextContents()}` === `${wanted}`);
+  const produce = (records) => node.call('POST', 'v1/topics/wide/records', records);
+  let proxyFails = false;
+  await page.route(/\/events\?/, (route) => (proxyFails ? route.fulfill({ status: 502 }) : route.continue()));
+  const interrupted = () => page.getByRole('alert').filter({ hasText: 'status 502' }).waitFor();
+
+  await step(`${where}: the tail keeps the newest records of all partitions`, async () => {
+    await toggle();
+    await page.getByText('Waiting for records').waitFor();
+    proxyFails = true;
+    await interrupted();
+    await produce(Array.from({ length: 3000 }, (_, i) => ({ partition: i % 6, value: `${i}`, timestamp: 1e12 + i })));
+    proxyFails = false;
+    await shows(Array.from({ length: 500 }, (_, i) => 2999 - i));
+    await shot(page, 'tail-partitions', page.locator('.tabs'));
+  });
+
+  await step(`${where}: a later record with an old timestamp comes first`, () => until('the record', async () => {
+    await produce({ partition: 0, value: 'late', timestamp: 1 });
+    await page.waitForTimeout(500);
+    return await page.locator('[data-label=Value]').first().textContent() === 'late';
+  }));
+
+  for (const offline of [false, true]) {
+    await step(`${where}: a tail that starts in an outage has no gap, partition offline: ${offline}`, async () => {
+      await node.call('DELETE', 'v1/topics/wide');
+      await node.call('POST', 'v1/topics', { name: 'wide', partitions: 2 });
+      await produce({ partition: 0, value: 'before', timestamp: 1 });
+      await page.route('**/v1/topics/wide', async (route) => {
+        const json = await (await route.fetch()).json();
+        if (offline) Object.assign(json.partitions[1], { error: 'no leader', start_offset: -1, end_offset: -1 });
+        await route.fulfill({ json });
+      });
+      await page.reload();
+      await shows(['before']);
+      proxyFails = true;
+      await toggle();
+      await interrupted();
+      await produce([0, 1].map((partition) => ({ partition, value: `during ${partition}`, timestamp: 2 + partition })));
+      proxyFails = false;
+      await shows(['during 1', 'during 0']);
+      await page.unroute('**/v1/topics/wide');
+    });
+  }
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+  await page.close();
+}
+
 module.exports = async () => {
-  await suite(await startCluster({ size: 1 }), 'node');
-  await suite(await startCluster(), 'cluster');
+  for (const [where, size] of [['node', 1], ['cluster', 3]]) {
+    const nodes = await startCluster({ size });
+    await partitionSuite(nodes, where);
+    await suite(nodes, where);
+    await cleanUp();
+  }
 };

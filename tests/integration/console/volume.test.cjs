@@ -40,6 +40,8 @@ module.exports = async () => {
     assert.equal(download.suggestedFilename(), 'large.jsonl');
     const lines = fs.readFileSync(await download.path(), 'utf8').trimEnd().split('\n').map((line) => JSON.parse(line));
     assert.deepEqual(lines.map(({ key, value }) => [Number(key), value]), descending(3199, 50).reverse().map((key) => [key, LARGE]));
+    assert.deepEqual(lines.map(({ partition }) => partition), lines.map(({ key }) => key % 64));
+    assert.deepEqual(Object.keys(lines[0]), ['partition', 'offset', 'epoch', 'timestamp', 'key', 'value', 'headers']);
     await node.call('POST', 'v1/topics/copy/records', lines);
     assert.equal((await node.call('GET', 'v1/topics/copy')).record_count, 50);
 
