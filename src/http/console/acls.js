@@ -37,6 +37,9 @@ const ruleText = (acl) => `${acl.operation} on ${resourceText(acl)}${acl.host ==
 const rule = (acl) =>
   h('div', { class: 'grow' }, badge(acl.permission, acl.permission === 'allow' ? 'good' : 'bad'), ' ', ruleText(acl));
 
+/** @param {Acl[]} acls */
+const someRules = (acls) => [...acls.slice(0, 10).map(rule), ...(acls.length > 10 ? [`and ${count(acls.length - 10)} more`] : [])];
+
 /** @type {(principal: string, changed: Changed) => void} */
 export function createAcls(principal, changed) {
   const resource = select('resource',
@@ -81,7 +84,7 @@ function deleteAcls(filter, acls, self, changed) {
   // URLSearchParams would write a space as '+', which is ambiguous in a name.
   const query = Object.entries(filter).map(([key, value]) => `${key}=${encodeURIComponent(value)}`).join('&');
   confirmAction(`Delete ${howMany(acls)} of ${filter.principal}`, {
-    content: [...acls.slice(0, 10).map(rule), acls.length > 10 ? `and ${count(acls.length - 10)} more` : '',
+    content: [...someRules(acls),
       'operation' in filter ? '' : h('div', {}, 'This includes its ACLs that were created since this list was loaded.'),
       [self, 'User:*'].includes(filter.principal) ? h('div', { class: 'alert' }, 'This can change your own access.') : ''],
     action: 'Delete',
@@ -92,12 +95,25 @@ function deleteAcls(filter, acls, self, changed) {
   });
 }
 
-/** @type {(acls: Acl[], wanted: string, self: string, changed: Changed) => HTMLElement} */
-export function aclList(acls, wanted, self, changed) {
+/**
+ * The ACLs that name a principal, as lines of a dialog.
+ * @param {string} principal
+ */
+export async function rulesOf(principal) {
+  /** @type {{acls: Acl[]}} */
+  const { acls } = await request(`v1/acls?principal=${encodeURIComponent(principal)}`);
+  return someRules(acls.filter((acl) => acl.principal === principal));
+}
+
+/**
+ * `filter` is a whole principal, such as User:bob, or any part of an ACL.
+ * @type {(acls: Acl[], filter: string, self: string, changed: Changed) => HTMLElement}
+ */
+export function aclList(acls, filter, self, changed) {
   if (!acls.length) return card('', notice('No ACLs yet', 'Where ACLs are enforced, only super users have access.'));
   // The ACLs for everyone apply to each user too.
-  const found = acls.filter((acl) => (wanted.startsWith('user:') && acl.principal === 'User:*')
-    || `${acl.principal} ${acl.permission} ${ruleText(acl)}`.toLowerCase().includes(wanted));
+  const found = acls.filter((acl) => (filter.startsWith('User:') ? [filter, 'User:*'].includes(acl.principal)
+    : `${acl.principal} ${acl.permission} ${ruleText(acl)}`.toLowerCase().includes(filter.toLowerCase())));
   if (!found.length) return card('', notice('No ACL matches', 'Change the filter, or create ACLs.'));
   const shown = found.sort((a, b) => a.principal.localeCompare(b.principal)).slice(0, SHOWN_MAX);
   const cards = [...new Set(shown.map((acl) => acl.principal))].map((principal) => {

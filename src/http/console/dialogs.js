@@ -1,6 +1,6 @@
 // The forms that change something: create a topic, delete one, and produce a record.
-import { request, topicPath } from './api.js';
-import { h, select } from './dom.js';
+import { listQueues, request, topicPath } from './api.js';
+import { h, select, stack, warning } from './dom.js';
 import { openForm } from './form.js';
 import { settingValue } from './units.js';
 
@@ -29,16 +29,26 @@ export function createTopic() {
   });
 }
 
+/** @type {(topic: string, queues: import('./api.js').Queue[]) => HTMLElement[]} */
+const queueWarnings = (topic, queues) => queues.flatMap(({ name, topics, dead_letter_topic: letters }) => [
+  ...(topics.includes(topic) ? [warning(`The queue ${name} reads this topic. Its unfinished jobs there are deleted too.`)] : []),
+  ...(letters === topic ? [warning(`The queue ${name} keeps its dead letters here. They are deleted too.`)] : []),
+]);
+
 /** @param {string} topic */
-export function deleteTopic(topic) {
-  openForm(`Delete ${topic}`, 'Delete', {
-    'This deletes all of its records. Type the name of the topic to confirm.':
-      h('input', { name: 'name', required: '', autocomplete: 'off' }),
-  }, async (values) => {
-    if (values.name.trim() !== topic) throw new Error(`Type ${topic} to confirm.`);
+export async function deleteTopic(topic) {
+  // It can be confirmed once the queues that use the topic are shown.
+  const name = h('input', { name: 'name', required: '', autocomplete: 'off', disabled: '' });
+  const users = stack(h('div', { class: 'muted' }, 'Looking for queues that use this topic…'));
+  openForm(`Delete ${topic}`, 'Delete', { 'This deletes all of its records. Type the name of the topic to confirm.': name }, async (values) => {
+    if (values.name?.trim() !== topic) throw new Error(`Type ${topic} to confirm.`);
     await request(topicPath(topic), { method: 'DELETE' });
     location.hash = '#/topics';
-  });
+  }, users);
+  users.replaceChildren(...await listQueues(Infinity).then(({ queues }) => queueWarnings(topic, queues),
+    (error) => [warning(`It is unknown whether a queue uses this topic: ${error.message}`)]));
+  name.disabled = false;
+  name.focus();
 }
 
 /**

@@ -1,5 +1,5 @@
 // Building blocks of the pages. Strings always become text nodes, never markup.
-import { visible } from './format.js';
+import { time, visible } from './format.js';
 
 /** @typedef {Node | string} Child */
 
@@ -105,22 +105,27 @@ export function show(parent, content) {
 
 /**
  * Calls `refresh` at an interval until the signal aborts. The returned element shows that the first
- * call is in progress, or the error of the last one. Its `now` ends the current pause.
+ * call is in progress, or the error of the last one, and then marks the elements after it as old.
+ * Its `now` ends the current pause.
  * @type {(signal: AbortSignal, refresh: () => Promise<void>, intervalMs?: number) =>
  *   HTMLElement & {now: () => void}}
  */
 export function poll(signal, refresh, intervalMs = 2000) {
   const status = stack(loading());
   let pause = 0;
+  let age = '';
   const run = async () => {
     clearTimeout(pause);
     pause = 0;
     if (signal.aborted) return;
     try {
       await refresh();
+      age = `The figures below are old: they are from ${time(Date.now()).slice(0, -4)}.`;
       status.replaceChildren();
     } catch (error) {
-      show(status, errorBox(error));
+      const box = errorBox(error);
+      if (age) box.append(h('div', { class: 'stale' }, age));
+      show(status, box);
     }
     pause = window.setTimeout(run, document.hidden ? 5 * intervalMs : intervalMs);
   };

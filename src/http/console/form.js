@@ -7,22 +7,24 @@ import { button, errorBox, h, stack } from './dom.js';
  *   apply: () => Promise<unknown>}} Review
  */
 
+/** @param {HTMLDialogElement} dialog */
+function present(dialog) {
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+addEventListener('hashchange', () => document.querySelectorAll('dialog').forEach((dialog) => dialog.close()));
+
 /** @param {string} title */
 function openDialog(title) {
   const dialog = h('dialog', { 'aria-label': title });
-  const close = () => dialog.close();
-  addEventListener('hashchange', close);
-  dialog.addEventListener('close', () => {
-    removeEventListener('hashchange', close);
-    dialog.remove();
-  });
-  document.body.append(dialog);
-  dialog.showModal();
+  dialog.addEventListener('close', () => dialog.open || dialog.remove());
+  present(dialog);
   return dialog;
 }
 
 /**
- * One step of a dialog, which shows what `submit` throws.
+ * One step of a dialog, which shows what `submit` throws. If it was closed meanwhile, it opens again.
  * @type {(dialog: HTMLDialogElement, content: import('./dom.js').Child[], buttons: HTMLButtonElement[],
  *   submit: () => Promise<void>) => HTMLFormElement}
  */
@@ -40,6 +42,7 @@ function step(dialog, content, buttons, submit) {
       await submit();
     } catch (error) {
       status.replaceChildren(errorBox(error));
+      if (!dialog.open) present(dialog);
     }
     for (const one of buttons) one.disabled = false;
     focused?.focus();

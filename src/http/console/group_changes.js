@@ -70,7 +70,7 @@ export function resetGroup(group, done) {
     Partitions: partitions,
   }, async (values) => {
     /** @type {{offsets: PartitionReset[], revision: string}} */
-    const preview = await request(`${path}/reset/preview`, { method: 'POST', body: resetRequest(values) });
+    const preview = await request(`${path}/reset/preview`, { method: 'POST', body: resetRequest(values), repeatable: true });
     return {
       content: [...resetSummary(preview.offsets), memberWarning(await request(path)), group.type !== 'share' ? ''
         : warning('All jobs from the new offsets on run again, also finished ones. Delays and delivery counts are cleared.')],
@@ -101,7 +101,7 @@ export function deleteGroup(group) {
       !committed.length ? '' : card('', table(committed, [
         partitionColumn,
         { title: 'Offset', numeric: true, cell: (row) => count(row.offset) },
-        { title: 'Lag', numeric: true, cell: (row) => count(row.lag) },
+        { title: 'Lag', numeric: true, cell: (row) => (row.end_offset < 0 ? 'unknown' : count(row.lag)) },
       ])),
       memberWarning(group),
     ],

@@ -1,7 +1,7 @@
 // The list of consumer groups, and the page of one group.
 import { groupPath, listGroups, request, topicPath } from './api.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
-import { count } from './format.js';
+import { count, knownSum } from './format.js';
 import { deleteGroup, resetGroup } from './group_changes.js';
 import { findingsOf } from './outage.js';
 import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
@@ -12,8 +12,10 @@ import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
 const stateBadge = (state) =>
   badge(state, /stable/i.test(state) ? 'good' : /empty|dead/i.test(state) ? 'muted' : 'warn');
 
-/** @param {{lag: number}} row */
-const lag = (row) => h('span', { class: row.lag > 0 ? 'warn' : '' }, count(row.lag));
+const RESEND_PREFIX = '__resend.';
+
+/** @type {(records: number, offline: unknown) => HTMLElement} */
+const lag = (records, offline) => h('span', { class: records > 0 || offline ? 'warn' : '' }, knownSum(records, offline));
 
 /** @param {import('./api.js').Group[]} groups */
 export function groupTable(groups) {
@@ -25,7 +27,7 @@ export function groupTable(groups) {
       group.type === 'share' ? badge('share group', 'muted') : '', ' ', heldBackBadge(group)) },
     { title: 'State', cell: (group) => stateBadge(group.state) },
     { title: 'Members', numeric: true, cell: (group) => count(group.member_count) },
-    { title: 'Lag', numeric: true, cell: lag },
+    { title: 'Lag', numeric: true, cell: (group) => lag(group.lag, group.partitions_offline) },
   ]);
 }
 
@@ -85,7 +87,7 @@ const offsetTable = ({ offsets, type }) => !offsets.length
       cell: (row) => (row.offset < 0 ? h('span', { class: 'absent' }, 'none yet') : count(row.offset)),
     },
     { title: 'End', numeric: true, cell: (row) => (row.end_offset < 0 ? 'offline' : count(row.end_offset)) },
-    { title: 'Lag', numeric: true, cell: lag },
+    { title: 'Lag', numeric: true, cell: (row) => lag(row.lag, row.end_offset < 0) },
     ...heldBackColumn(offsets),
   ]);
 
@@ -96,8 +98,14 @@ const memberTable = (members) => !members.length
     { title: 'Client', cell: (row) => row.client_id },
     { title: 'Host', cell: (row) => row.host },
     { title: 'Member ID', cell: (row) => h('code', {}, row.id) },
-    { title: 'Partitions', cell: (row) => row.assignment.map((to) => `${to.topic}/${to.partition}`).join(', ') },
+    { title: 'Partitions', cell: (row) => h('span', { class: 'name' }, row.assignment.map((to) => `${to.topic}/${to.partition}`).join(', ')) },
   ]);
+
+/** @param {string} name */
+const shareNote = (name) => h('div', { class: 'muted' }, ...(name.startsWith(RESEND_PREFIX)
+  ? ['This group records which dead letters were resent to the queue ', link('queues', name.slice(RESEND_PREFIX.length)),
+    '. It cannot be deleted while that queue exists.']
+  : ['This is a share group. Its lag counts the records that are not finished. See the jobs of the queue ', link('queues', name), '.']));
 
 /** @type {(signal: AbortSignal, name: string) => HTMLElement} */
 export function groupPage(signal, name) {
@@ -116,11 +124,9 @@ export function groupPage(signal, name) {
     for (const action of actions) action.disabled = false;
     findings.update();
     show(content, stack(
-      stats({ State: group.state, Members: count(group.member_count), Lag: count(group.lag), ...heldBackStat(group.offsets) }),
+      stats({ State: group.state, Members: count(group.member_count), Lag: knownSum(group.lag, group.partitions_offline), ...heldBackStat(group.offsets) }),
       card('Offsets', offsetTable(group)), card('Members', memberTable(group.members)),
-      group.type !== 'share' ? '' : h('div', { class: 'muted' },
-        'This is a share group. Its lag counts the records that are not finished. See the jobs of the queue ',
-        link('queues', name.replace(/^__resend\./, '')), '.')));
+      group.type === 'share' ? shareNote(name) : ''));
   });
   return stack(heading(name, ...actions), status, message, findings, content);
 }

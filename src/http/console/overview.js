@@ -2,7 +2,7 @@
 import { listGroups, listTopics, request } from './api.js';
 import { createTopic } from './dialogs.js';
 import { button, card, errorBox, h, heading, loading, notice, poll, show, stack, stats } from './dom.js';
-import { count, size } from './format.js';
+import { count, knownSum, size } from './format.js';
 import { groupTable } from './groups.js';
 import { affectedTopics, findingsPanel } from './outage.js';
 import { Throughput } from './throughput.js';
@@ -45,7 +45,7 @@ export function overviewPage(signal) {
     showTotals({
       Topics: count(topics.length),
       Partitions: count(sum(topics.map((topic) => topic.partition_count))),
-      Size: size(sum(topics.map((topic) => topic.size_bytes))) + (topics.some((topic) => topic.partitions_offline) ? '+' : ''),
+      Size: knownSum(sum(topics.map((topic) => topic.size_bytes)), topics.some((topic) => topic.partitions_offline), size),
     });
     show(charts, throughput.render());
     show(largest, card('Largest topics', topicTable(topics.sort((a, b) => b.size_bytes - a.size_bytes).slice(0, 6))));
@@ -56,10 +56,9 @@ export function overviewPage(signal) {
   }));
 
   poll(signal, () => listGroups(signal, 1000).then(({ groups, next_cursor: more }) => {
-    const atLeast = more ? '+' : '';
     showTotals({
-      'Consumer groups': count(groups.length) + atLeast,
-      'Total lag': count(sum(groups.map((group) => group.lag))) + atLeast,
+      'Consumer groups': count(groups.length) + (more ? '+' : ''),
+      'Total lag': knownSum(sum(groups.map((group) => group.lag)), more || groups.some((group) => group.partitions_offline)),
     });
     show(slowest, card(more ? `Most lag among the first ${count(groups.length)} groups` : 'Groups with the most lag',
       groupTable(groups.sort((a, b) => b.lag - a.lag).slice(0, 6))));

@@ -1,6 +1,6 @@
 // The dialogs that create, change and delete a queue, and resend its dead letters.
 import { queuePath, request } from './api.js';
-import { h, select, warning } from './dom.js';
+import { button, h, select, warning } from './dom.js';
 import { confirmAction, openForm } from './form.js';
 import { count } from './format.js';
 import { settingForm } from './settings.js';
@@ -8,6 +8,7 @@ import { settingValue } from './units.js';
 
 /** @typedef {import('./api.js').Queue} Queue */
 
+const BACKOFF = 'share.redelivery.backoff.ms';
 const DEAD_LETTERS = 'errors.deadletterqueue.topic.name';
 
 export function createQueue() {
@@ -21,9 +22,9 @@ export function createQueue() {
     Topic: topic,
     'Start at': start,
     [`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`]: time,
-    'Back-off, which doubles with each retry': h('input', { name: 'backoff', value: '1s', required: '', autocomplete: 'off' }),
-    Deliveries: h('input', { name: 'deliveries', type: 'number', min: '2', max: '32767', value: '5', required: '' }),
-    'Dead-letter topic (optional)': letters,
+    'Back-off, which doubles with each retry': h('input', { name: 'backoff', placeholder: '1s', autocomplete: 'off' }),
+    Deliveries: h('input', { name: 'deliveries', type: 'number', min: '2', max: '32767', placeholder: '5' }),
+    'Dead-letter topic': letters,
   }, async (values) => {
     const queue = values.name.trim();
     await request('v1/queues', {
@@ -33,19 +34,19 @@ export function createQueue() {
         topics: [values.topic.trim()],
         start: values.start,
         time: values.time && new Date(values.time).toISOString(),
-        config: {
-          'share.redelivery.backoff.ms': settingValue('share.redelivery.backoff.ms', values.backoff),
+        config: Object.fromEntries(Object.entries({
+          [BACKOFF]: values.backoff.trim() && settingValue(BACKOFF, values.backoff),
           'share.delivery.count.limit': values.deliveries,
-          [DEAD_LETTERS]: values.letters.trim() || null,
-        },
+          [DEAD_LETTERS]: values.letters.trim(),
+        }).filter(([, value]) => value)),
       },
     });
     location.hash = `#/queues/${encodeURIComponent(queue)}`;
-  }, h('div', { class: 'muted' }, 'Missing topics are created.'));
-  // The name suggests the topics, until the user types there.
+  }, h('div', { class: 'muted' }, 'Empty fields get their defaults. Missing topics are created.'));
+  // The name suggests the topic, until the user types there.
   name.addEventListener('input', () => {
     topic.defaultValue = name.value.trim();
-    letters.defaultValue = topic.defaultValue && `${topic.defaultValue}-dead`;
+    letters.placeholder = topic.defaultValue && `${topic.defaultValue}-dead`;
   });
   const update = () => {
     time.disabled = start.value !== 'time';
@@ -62,7 +63,7 @@ export function editQueueSetting(queue, setting, done) {
       await request(`${queuePath(queue)}/config`, { method: 'POST', body: { config } });
       done(`Saved ${setting.name}.`);
     };
-    if (setting.name !== DEAD_LETTERS || !setting.value || config[DEAD_LETTERS]) return apply();
+    if (setting.name !== DEAD_LETTERS || config[DEAD_LETTERS] !== '') return apply();
     return {
       content: [warning('Jobs that fail for good will be skipped, and so will those that are not copied yet.')],
       action: 'Stop keeping dead letters',
@@ -71,25 +72,41 @@ export function editQueueSetting(queue, setting, done) {
   });
 }
 
+/** @param {{resent: number, skipped: number, remaining: number}} total */
+const resendText = ({ resent, skipped, remaining }) => `Resent: ${count(resent)}.`
+  + `${skipped ? ` Skipped: ${count(skipped)}.` : ''}${remaining ? ` Left: ${count(remaining)}.` : ''}`;
+
 /** @type {(queue: Queue, done: (text: string) => void) => void} */
 export function resendDeadLetters(queue, done) {
   const refused = select('refused', [['stop', 'Stop'], ['skip', 'Skip it']]);
+  const bar = h('progress', { 'aria-label': 'Resend progress' });
+  const text = h('span', { class: 'grow', role: 'status' });
+  const stop = button('Stop', () => (stop.disabled = true));
+  const progress = h('div', { class: 'row record-status', hidden: '' }, text, bar, stop);
   openForm(`Resend the dead letters of ${queue.name}`, 'Resend', { 'If a topic refuses a job': refused }, async (values) => {
-    const total = { resent: 0, skipped: 0 };
-    /** @type {{remaining: number, ends?: number[]}} */
-    let last = { remaining: Infinity };
-    while (last.remaining > 0) {
-      const step = await request(`${queuePath(queue.name)}/resend`,
-        { method: 'POST', body: { ends: last.ends, skip_refused: values.refused === 'skip' } });
-      if (!step.resent && !step.skipped && step.remaining >= last.remaining) {
-        throw new Error(`Another resend holds the last ${count(step.remaining)}. Try again in 30 seconds.`);
+    const total = { resent: 0, skipped: 0, remaining: Infinity };
+    progress.hidden = stop.hidden = stop.disabled = false;
+    try {
+      /** @type {number[] | undefined} */
+      let ends;
+      // Closing the dialog stops it too.
+      while (total.remaining > 0 && !stop.disabled && progress.isConnected) {
+        const step = await request(`${queuePath(queue.name)}/resend`,
+          { method: 'POST', body: { ends, skip_refused: values.refused === 'skip' } });
+        if (!step.resent && !step.skipped && step.remaining >= total.remaining) {
+          throw new Error(`Another resend holds the last ${count(step.remaining)}. Try again in 30 seconds.`);
+        }
+        ({ ends, remaining: total.remaining } = step);
+        total.resent += step.resent;
+        total.skipped += step.skipped;
+        text.textContent = resendText(total);
+        bar.value = 1 - total.remaining / (total.resent + total.skipped + total.remaining || 1);
       }
-      total.resent += step.resent;
-      total.skipped += step.skipped;
-      last = step;
+    } finally {
+      stop.hidden = true;
     }
-    done(`Resent: ${count(total.resent)}.${total.skipped ? ` Skipped: ${count(total.skipped)}.` : ''}`);
-  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'));
+    done(resendText(total));
+  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'), progress);
 }
 
 /** @param {Queue} queue */

@@ -1,5 +1,5 @@
 // The list of queues, and the page of one queue.
-import { queuePath, request } from './api.js';
+import { listQueues, queuePath, request } from './api.js';
 import { announce, button, card, h, heading, link, notice, poll, show, stack, stats, table, warning } from './dom.js';
 import { count } from './format.js';
 import { findingsOf } from './outage.js';
@@ -43,16 +43,9 @@ export function queuesPage(signal) {
   });
   more.hidden = true;
   const status = poll(signal, async () => {
-    /** @type {Queue[]} */
-    const queues = [];
-    let cursor = '';
-    for (let page = 0; page < pages && (cursor || !page); page += 1) {
-      const reply = await request(`v1/queues?cursor=${cursor}`, { signal });
-      queues.push(...reply.queues);
-      cursor = reply.next_cursor ?? '';
-    }
-    more.hidden = !cursor;
-    show(list, card('', queueTable(queues)));
+    const listed = await listQueues(pages, signal);
+    more.hidden = !listed.more;
+    show(list, card('', queueTable(listed.queues)));
   });
   return stack(heading('Queues', more, button('Create queue', createQueue, 'primary')), status, list);
 }

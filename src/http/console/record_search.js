@@ -55,7 +55,7 @@ export class RecordSearch {
   /** @type {(max: number, signal: AbortSignal) => Promise<void>} */
   async #scan(max, signal) {
     const reply = await request(`${topicPath(this.#scope.topic.name)}/search`,
-      { method: 'POST', body: { ...this.#body, max, cursor: this.#cursor }, signal });
+      { method: 'POST', body: { ...this.#body, max, cursor: this.#cursor }, signal, repeatable: true });
     this.#records.push(...reply.records);
     this.#gaps.push(...reply.gaps);
     this.#scanned.records += reply.scanned_records;

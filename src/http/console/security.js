@@ -31,7 +31,7 @@ export function securityPage(signal, self, tab, principal = '') {
     try {
       const reply = await request(`v1/${section}`, { signal });
       render = () => {
-        const wanted = filter.value.trim().toLowerCase();
+        const wanted = filter.value.trim();
         content.replaceChildren(
           reply.enforced === false ? caution('ACLs are not enforced. Set auth.acls and auth.super_users.') : '',
           reply.login_required === false ? caution('This server asks for no password. Set auth.mechanisms.') : '',

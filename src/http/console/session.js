@@ -61,7 +61,7 @@ export function showLogin(parent) {
   form.addEventListener('submit', async (event) => {
     event.preventDefault();
     try {
-      await request('v1/session', { method: 'POST', body: { user: user.value, password: password.value } });
+      await request('v1/session', { method: 'POST', body: { user: user.value, password: password.value }, repeatable: true });
       if (!(await currentSession()).principal) throw new Error('Allow cookies for this site, and log in again.');
       reloadAllTabs();
     } catch (error) {
@@ -78,7 +78,7 @@ export function logoutButton() {
   return h('div', {}, button('Log out', async () => {
     status.replaceChildren(h('span', { role: 'status' }, 'Logging out…'));
     try {
-      const { revoked } = await request('v1/session', { method: 'DELETE' });
+      const { revoked } = await request('v1/session', { method: 'DELETE', repeatable: true });
       history.replaceState({ revoked }, '', '#/'); // The state survives the reload.
       reloadAllTabs();
     } catch (error) {

@@ -2,7 +2,7 @@
 import { badge, button, card, h, notice, select, show, stack, table } from './dom.js';
 import { openForm } from './form.js';
 import { duration, size } from './format.js';
-import { settingValue } from './units.js';
+import { settingValue, typedValue } from './units.js';
 
 /** @typedef {import('./api.js').Setting} Setting */
 
@@ -22,8 +22,9 @@ function inUnits(name, value) {
  * @type {(name: string, typed: string) => string}
  */
 function unitsHint(name, typed) {
-  const examples = { ms: '90s, 12h or 30d', bytes: '64MiB or 1.5GB' }[name.slice(name.lastIndexOf('.') + 1)];
-  const hint = examples ? `You can use units, as in ${examples}.` : '';
+  const hint = {
+    ms: 'Give a unit, as in 500ms, 90s, 12h or 30d.', bytes: 'You can use units, as in 64MiB or 1.5GB.',
+  }[name.slice(name.lastIndexOf('.') + 1)] ?? '';
   try {
     const amount = inUnits(name, settingValue(name, typed));
     return amount ? `This value is ${amount}. ${hint}` : hint;
@@ -42,12 +43,12 @@ export const valueCell = (name, value) =>
  *   submit: (config: Record<string, string | null>) => Promise<import('./form.js').Review | void>) => void}
  */
 export function settingForm(owner, { name, value, default_value: fallback, help }, action, submit) {
-  const input = h('input', { name: 'value', value, autocomplete: 'off' });
-  const source = select('source', [[owner, `This ${owner}`], ['default', `The default: ${fallback || 'empty'}`]]);
+  const input = h('input', { name: 'value', value: typedValue(name, value), autocomplete: 'off' });
+  const source = select('source', [[owner, `This ${owner}`], ['default', `The default: ${typedValue(name, fallback) || 'empty'}`]]);
   const meaning = h('div', { class: 'muted' });
   const update = () => {
     input.disabled = source.value === 'default';
-    if (input.disabled) input.value = fallback;
+    if (input.disabled) input.value = typedValue(name, fallback);
     meaning.textContent = `${help} ${unitsHint(name, input.value)}`;
   };
   for (const field of [input, source]) field.addEventListener('input', update);

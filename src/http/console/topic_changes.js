@@ -10,7 +10,7 @@ function editSetting(topic, setting, done) {
   settingForm('topic', setting, 'Preview', async (config) => {
     const path = `${topicPath(topic)}/config`;
     /** @type {import('./api.js').ConfigPreview} */
-    const { changes, warnings, revision } = await request(`${path}/preview`, { method: 'POST', body: { config } });
+    const { changes, warnings, revision } = await request(`${path}/preview`, { method: 'POST', body: { config }, repeatable: true });
     return {
       content: [card('', !changes.length ? notice('No change', 'The topic already has this value.') : table(changes, [
         { title: 'Setting', cell: (row) => h('code', {}, row.name) },

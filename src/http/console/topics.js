@@ -3,7 +3,7 @@ import { listTopics, request, topicPath } from './api.js';
 import { leaderCell, replicaBadges } from './cluster.js';
 import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
-import { count, duration, size } from './format.js';
+import { count, duration, knownSum, size } from './format.js';
 import { consumersTab } from './groups.js';
 import { findingsOf } from './outage.js';
 import { RecordBrowser } from './record_browser.js';
@@ -29,6 +29,12 @@ function retention({ retention_ms: age, retention_bytes: bytes }) {
   return [age && duration(age), bytes && `${size(bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited';
 }
 
+/** @param {Topic} topic */
+const recordCount = (topic) => knownSum(topic.record_count, topic.partitions_offline);
+
+/** @param {Topic} topic */
+const topicSize = (topic) => knownSum(topic.size_bytes, topic.partitions_offline, size);
+
 const settingColumns = [
   { title: 'Replicas', numeric: true, cell: (/** @type {Topic} */ topic) => count(topic.replicas) },
   { title: 'Write quorum', numeric: true, cell: (/** @type {Topic} */ topic) => count(topic.write_quorum) },
@@ -49,8 +55,8 @@ export function topicTable(topics, withSettings = false) {
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
     ...(withSettings ? settingColumns : []),
-    { title: 'Records', numeric: true, cell: (topic) => (topic.compacted ? `${count(topic.record_count)} offsets` : count(topic.record_count)) },
-    { title: 'Size', numeric: true, cell: (topic) => size(topic.size_bytes) },
+    { title: 'Records', numeric: true, cell: (topic) => recordCount(topic) + (topic.compacted ? ' offsets' : '') },
+    { title: 'Size', numeric: true, cell: topicSize },
     ...archivedColumn(topics),
   ]);
 }
@@ -89,7 +95,7 @@ const partitionTable = (topic) => card('', table(topic.partitions, [
   { title: 'Replicas', cell: (row) => replicaBadges(row.replicas) },
   { title: 'Start offset', numeric: true, cell: (row) => (row.error ? '' : count(row.start_offset)) },
   { title: 'End offset', numeric: true, cell: (row) => (row.error ? '' : count(row.end_offset)) },
-  { title: 'Size', numeric: true, cell: (row) => size(row.size_bytes) },
+  { title: 'Size', numeric: true, cell: (row) => (row.error ? '' : size(row.size_bytes)) },
   ...archivedColumn(topic.partitions),
   ...heldBackColumn(topic.partitions),
 ]));
@@ -126,8 +132,8 @@ export function topicPage(signal, name, tab = 'records') {
     show(summary, stack(stats({
       Partitions: count(topic.partition_count),
       // Compaction removes records and keeps their offsets.
-      [topic.compacted ? 'Offsets (compacted topic)' : 'Records']: count(topic.record_count),
-      Size: size(topic.size_bytes),
+      [topic.compacted ? 'Offsets (compacted topic)' : 'Records']: recordCount(topic),
+      Size: topicSize(topic),
       ...(topic.archived_bytes ? { Archived: size(topic.archived_bytes) } : {}),
       ...(topic.partitions_damaged > 0 && {
         'Damaged partitions': h('a', { href: `#/topics/${encodeURIComponent(name)}/partitions`, class: 'bad' },

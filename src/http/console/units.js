@@ -26,7 +26,7 @@ function sumOf(text, unitOf, partsMax) {
   if (!parts.length || parts.length > partsMax || parts.map(([part]) => part).join('') !== text) return null;
   let sum = 0n;
   for (const [, whole, fraction = '', name] of parts) {
-    const unit = name ? unitOf(name) : parts.length === 1 && 1n;
+    const unit = unitOf(name);
     if (!unit || (unit === 1n && fraction)) return null;
     sum += BigInt(whole.replace(/[,_]/g, '') + fraction) * unit / 10n ** BigInt(fraction.length);
   }
@@ -38,7 +38,7 @@ const durationUnit = (name) => DURATION_UNITS.find(([names]) => names.test(name)
 
 /** @param {string} name */
 function sizeUnit(name) {
-  if (/^(b|bytes?)$/.test(name)) return 1n;
+  if (/^(b|bytes?|)$/.test(name)) return 1n;
   if (!/^[kmgtp](i|ib|b)?$/.test(name)) return undefined;
   return (name[1] === 'b' ? 1000n : 1024n) ** BigInt('kmgtp'.indexOf(name[0]) + 1);
 }
@@ -51,13 +51,27 @@ const mayMeanMonths = (text) => !/\d *[hs]/i.test(text) && (/\d *M(?![a-zA-Z])/.
   || /\d *m(?![a-z]).*\d *[ywd]|\d *y.*\d *m(?![a-z])/i.test(text));
 
 /**
- * A topic setting as the broker takes it. Throws an Error whose message can be shown.
+ * A stored setting as people type it: a duration has the largest unit that divides it.
+ * @type {(name: string, value: string) => string}
+ */
+export function typedValue(name, value) {
+  if (!name.endsWith('.ms') || !/^[1-9]\d*$/.test(value)) return value;
+  const [unit, length] = Object.entries({ d: DAY, h: 3_600_000n, min: 60_000n, s: 1000n })
+    .find((entry) => BigInt(value) % entry[1] === 0n) ?? ['ms', 1n];
+  return `${BigInt(value) / length}${unit}`;
+}
+
+/**
+ * A setting as the broker takes it. Throws an Error whose message can be shown.
  * @type {(name: string, typed: string) => string}
  */
 export function settingValue(name, typed) {
   const text = typed.trim();
   const isDuration = name.endsWith('.ms');
-  if ((!isDuration && !name.endsWith('.bytes')) || /^-?\d+$/.test(text)) return text;
+  if ((!isDuration && !name.endsWith('.bytes')) || /^(0|-\d+)$/.test(text)) return text;
+  if (isDuration && /^[\d,_.]*\d$/.test(text)) {
+    throw new Error(`${name}: "${text}" needs a unit. Write ${text}ms, ${text}s, ${text}min, ${text}h or ${text}d.`);
+  }
   const lower = text.toLowerCase();
   if (lower === 'forever' || lower === 'unlimited') return '-1';
   const value = isDuration ? sumOf(lower, durationUnit, Infinity) : sumOf(lower, sizeUnit, 1);

@@ -1,6 +1,7 @@
 // The list of users, and the dialogs that change it.
+import { rulesOf } from './acls.js';
 import { request } from './api.js';
-import { badge, button, card, h, notice, stack } from './dom.js';
+import { badge, button, card, h, notice, stack, warning } from './dom.js';
 import { confirmAction, openForm } from './form.js';
 import { count } from './format.js';
 
@@ -35,8 +36,18 @@ export function createUser(changed) {
     ...passwordFields(),
   }, async (values) => {
     const name = values.name.trim();
-    await request('v1/users', { method: 'POST', body: { name, password: passwordIn(values) } });
-    changed(`Created the user ${name}. Its ACLs decide what it may do.`);
+    const body = { name, password: passwordIn(values) };
+    const apply = async () => {
+      await request('v1/users', { method: 'POST', body });
+      changed(`Created the user ${name}. Its ACLs decide what it may do.`);
+    };
+    const rules = await rulesOf(`User:${name}`);
+    if (!rules.length) return apply();
+    return {
+      content: [warning(`ACLs for ${name} exist already, perhaps from a deleted user. They apply to the new one.`), ...rules],
+      action: 'Create with these ACLs',
+      apply,
+    };
   });
 }
 
@@ -66,7 +77,7 @@ function deleteUser(user, isSelf, changed) {
 /** @type {(users: User[], wanted: string, self: string, changed: Changed) => HTMLElement} */
 export function userList(users, wanted, self, changed) {
   if (!users.length) return card('', notice('No users yet', 'A user logs in with a password, over any protocol.'));
-  const found = users.filter((user) => user.name.toLowerCase().includes(wanted));
+  const found = users.filter((user) => user.name.toLowerCase().includes(wanted.toLowerCase()));
   if (!found.length) return card('', notice('No user matches', 'Change the filter.'));
   const rows = found.slice(0, SHOWN_MAX).map((user) => {
     const principal = `User:${user.name}`;

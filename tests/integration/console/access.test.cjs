@@ -103,6 +103,26 @@ async function usersAndAcls(node) {
     await entry(pages.permitted, 'all on the cluster').waitFor();
     await shot(pages.permitted, 'access-acls');
   });
+  await step('a user has only its own ACLs, and a new one is told of old ACLs', async () => {
+    const page = pages.permitted;
+    for (const name of ['bob', 'bobby']) {
+      await node.call('POST', 'v1/acls', { acls: [{ principal: `User:${name}`, operation: 'read', resource: 'topic', name }] });
+    }
+    await page.goto('#/security');
+    await press(page, 'Create user');
+    await page.getByLabel('Name', { exact: true }).fill('bob');
+    await typePassword(page, 'secret');
+    await press(dialog(page), 'Create');
+    await dialog(page).getByText('ACLs for bob exist already').waitFor();
+    assert.deepEqual(await dialog(page).locator('.grow').allTextContents(), ['allow read on the topic “bob”']);
+    await shot(page, 'access-old-acls');
+    await press(dialog(page), 'Create with these ACLs');
+    await entry(page, 'bob').getByRole('link', { name: 'Show ACLs' }).click();
+    await entry(page, 'read on the topic').first().waitFor();
+    assert.deepEqual(await page.locator('main h2').allTextContents(), ['User:bob']);
+    await node.call('DELETE', 'v1/users/bob');
+    assert.equal((await node.fetch('POST', 'v1/users', { name: '..', password: 'secret' })).status, 400);
+  });
   for (const page of Object.values(pages)) await page.close();
 }
 

@@ -41,7 +41,7 @@ const steps = {
     await dialog.getByLabel('Value').fill(MARKUP);
     await page.keyboard.press('Enter');
     await dialog.getByText('is not a duration such as').waitFor();
-    await dialog.getByLabel('Value').fill('86400000');
+    await dialog.getByLabel('Value').fill('86400000ms');
     await picture(page, 'setting-form');
     await page.keyboard.press('Enter');
     await dialog.getByText('more than 1 day ago will be deleted').waitFor();

@@ -42,7 +42,7 @@ const steps = {
     await shot(page, 'create');
     await page.fill('[name=name]', 'orders');
     await page.fill('[name=partitions]', '3');
-    await page.fill('[name=config]', 'retention.ms=86400000');
+    await page.fill('[name=config]', 'retention.ms=1d');
     await page.getByRole('button', { name: 'Create', exact: true }).click();
     await page.getByText('No records', { exact: true }).waitFor();
     await page.getByRole('link', { name: 'Settings' }).click();
@@ -96,6 +96,25 @@ const steps = {
     await page.locator('.record').nth(1).click();
     await page.getByText('source: checkout').waitFor();
     await shot(page, 'records');
+  },
+
+  async 'an offset in partitions that start or end elsewhere'(page) {
+    await post('v1/topics', { name: 'trimmed', partitions: 3 });
+    await post('v1/topics/trimmed/records',
+      ['0a', '0b', '0c', '1a', '1b', '1c', '2a'].map((value, i) => ({ partition: Number(value[0]), value, timestamp: i })));
+    await page.goto(`${base}#/topics/trimmed`);
+    await page.getByText('Showing 7 of 7').waitFor();
+    node.varve('topic', 'trim', 'trimmed', '--partition', '1', '--before', '2');
+    await page.selectOption('[name=start]', 'offset');
+    for (const [offset, wanted] of [['0', '0a,0b,0c,1c,2a'], ['2', '0c,1c'], ['9', '']]) {
+      await page.fill('[name=offset]', offset);
+      await page.press('[name=offset]', 'Enter');
+      await until(`the records from ${offset}`, async () => `${await page.locator('[data-label=Value]').allTextContents()}` === wanted);
+      if (offset === '0') await page.getByText('Partitions whose earlier records are deleted: 1').waitFor();
+    }
+    await page.getByText('No records', { exact: true }).waitFor();
+    assert.equal(await page.getByRole('alert').count(), 0);
+    await page.goto(`${base}#/topics/orders`);
   },
 
   async 'live tail'(page) {
@@ -233,6 +252,31 @@ const steps = {
     await page.getByRole('alert').filter({ hasText: `'${omitted}' without 'dead'` }).waitFor();
     await shot(page, 'queue-finding');
     assert.equal((await node.fetch('GET', 'v1/findings?max_per_check=0')).status, 400);
+  },
+
+  async 'a long name leaves the figures in view'(page) {
+    const name = 'x'.repeat(110);
+    await post(`v1/topics/${name}/records`, { value: 'x'.repeat(500_000) });
+    await post(`v1/groups/${name}/offsets`, { offsets: [{ topic: name, partition: 0, offset: 0 }] });
+    for (const fragment of ['', 'groups', `groups/${name}`, 'topics']) {
+      await page.goto(`${base}#/${fragment}`);
+      await page.reload();
+      await page.getByRole('cell', { name }).first().waitFor();
+      assert.ok(await page.locator('.card').evaluateAll((cards) => cards.every((one) => one.scrollWidth <= one.clientWidth)), fragment);
+    }
+    await shot(page, 'long-name');
+  },
+
+  async 'a name that no URL can hold'(page) {
+    await page.goto(`${base}#/queues`);
+    await page.getByRole('button', { name: 'Create queue' }).click();
+    await page.fill('[name=name]', '..');
+    await page.fill('[name=topic]', 'audit');
+    await page.press('[name=topic]', 'Enter');
+    await page.getByText("'..' are not queue names").waitFor();
+    // A Kafka client can give its group any name.
+    await page.goto(`${base}#/groups/..`);
+    await page.getByText('A browser cannot address').waitFor();
   },
 
   async 'delete a topic'(page) {

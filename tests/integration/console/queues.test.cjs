@@ -23,7 +23,10 @@ const steps = {
     await page.getByText('No queues yet').waitFor();
     await press(page, 'Create queue');
     await dialog.getByLabel('Name').fill('mail');
-    assert.equal(await dialog.getByLabel('Dead-letter topic').inputValue(), 'mail-dead');
+    assert.equal(await dialog.getByLabel('Dead-letter topic').getAttribute('placeholder'), 'mail-dead');
+    await dialog.getByLabel('Back-off').fill('5');
+    await press(dialog, 'Create');
+    await dialog.getByText('"5" needs a unit').waitFor();
     await dialog.getByLabel('Back-off').fill('1h');
     await picture(page, 'queue-create');
     await dialog.getByLabel('Name').fill(NAME);
@@ -68,6 +71,27 @@ const steps = {
     await shows(page, [0, 5, 0, 1, 0]);
   },
 
+  async 'the record of resent letters cannot be deleted'({ page, dialog }) {
+    await page.goto(`#/groups/${encodeURIComponent(`__resend.${NAME}`)}`);
+    await page.getByText('records which dead letters were resent').waitFor();
+    await press(page, 'Delete');
+    await press(dialog, 'Delete group');
+    await dialog.getByText('delete the queue first').waitFor();
+    await page.goto(`#/${PATH}`);
+    await shows(page, [0, 5, 0, 1, 0]);
+  },
+
+  async 'the deletion of a topic names its queue'({ page, dialog, picture }) {
+    for (const [topic, use] of [['mail', 'reads this topic'], ['mail-dead', 'keeps its dead letters here']]) {
+      await page.goto(`#/topics/${topic}`);
+      await page.getByRole('heading', { name: topic, exact: true }).waitFor();
+      await press(page, 'Delete');
+      await dialog.getByText(`The queue ${NAME} ${use}`).waitFor();
+    }
+    await picture(page, 'delete-queue-topic');
+    await page.goto(`#/${PATH}`);
+  },
+
   async 'change settings'({ node, page, dialog, picture }) {
     await press(page, 'Edit share.redelivery.backoff.ms');
     await dialog.getByLabel('Value').fill('90s');
@@ -75,7 +99,7 @@ const steps = {
     await page.getByText('1.5 minutes').waitFor();
     await picture(page, 'queue-settings', page.getByLabel('Filter settings'));
     await press(page, 'Edit errors.deadletterqueue.topic.name');
-    await dialog.getByLabel('Source').selectOption('default');
+    await dialog.getByLabel('Value').fill('');
     await press(dialog, 'Save');
     await press(dialog, 'Stop keeping dead letters');
     await page.getByText('has no dead-letter topic').waitFor();
@@ -94,6 +118,29 @@ const steps = {
     await press(page, 'Delete');
     await press(dialog, 'Delete queue');
     await page.getByText('No queues yet').waitFor();
+  },
+
+  async 'a long resend shows its progress, and can be stopped'({ node, page, dialog, picture }) {
+    await node.call('POST', 'v1/queues', { name: 'bulk' });
+    const headers = ['group', 'topic'].map((part) => ({ name: `__dlq.errors.${part}`, value: 'bulk' }));
+    await node.call('POST', 'v1/topics/bulk-dead/records', Array.from({ length: 25 }, () => ({ value: 'job', headers })));
+    const held = [];
+    await page.route('**/resend', (route) => held.push(route));
+    const release = async () => {
+      const route = await until('a step', () => held.shift());
+      await route.continue({ postData: { ...route.request().postDataJSON(), max: 10 } });
+    };
+    await page.goto('#/queues/bulk');
+    await press(page, 'Resend dead letters');
+    await press(dialog, 'Resend');
+    await release();
+    await dialog.getByText('Resent: 10. Left: 15.').waitFor();
+    await picture(page, 'queue-resend-progress');
+    await press(dialog, 'Stop');
+    await release();
+    await dialog.waitFor({ state: 'detached' });
+    await page.getByText('Resent: 20. Left: 5.').waitFor();
+    await shows(page, [0, 20, 0, 0, 5]);
   },
 };
 

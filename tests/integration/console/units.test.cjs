@@ -27,9 +27,28 @@ module.exports = async () => {
     assert.equal(await stored('retention.ms'), '3628800000');
   });
 
+  await step('a value in doubt is refused, and a form changes only its setting', async () => {
+    const before = (await node.call('GET', 'v1/topics/orders')).config;
+    await page.getByRole('cell', { name: '3628800000' }).waitFor();
+    await press('Edit retention.ms');
+    assert.equal(await page.getByLabel('Value').inputValue(), '42d');
+    for (const [text, refusal] of [['7', '"7" needs a unit'], ['6M', '"6M" is ambiguous']]) {
+      await page.getByLabel('Value').fill(text);
+      await press('Preview');
+      await page.getByRole('dialog').getByRole('alert').filter({ hasText: refusal }).waitFor();
+    }
+    await shot(page, 'setting-in-doubt');
+    await page.getByLabel('Value').fill('50d');
+    await press('Preview');
+    await press('Apply');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    assert.deepEqual((await node.call('GET', 'v1/topics/orders')).config,
+      before.map((one) => (one.name === 'retention.ms' ? { ...one, value: '4320000000' } : one)));
+  });
+
   await step('units mean what they mean in the command', async () => {
     for (const [name, texts] of Object.entries({
-      'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000', '-1', 'Forever'],
+      'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000ms', '-1', 'Forever'],
       'retention.bytes': ['4096', '10k', '10 kB', '64MiB', '2Gi', '1.5g', '8000P', '1_000 bytes', 'unlimited'],
     })) {
       for (const text of texts) {
@@ -37,8 +56,9 @@ module.exports = async () => {
         assert.equal(await read(name, text), await stored(name), text);
       }
     }
-    for (const text of ['', 'soon', '1,5h', '1.5', '-1d', '1h30', '5 GB', '1.d']) await assert.rejects(read('a.ms', text), /not a duration/);
+    for (const text of ['', 'soon', '1,5h', '-1d', '1h30', '5 GB', '1.d']) await assert.rejects(read('a.ms', text), /not a duration/);
     for (const text of ['1GB 2MB', '1.5b', '3d']) await assert.rejects(read('a.bytes', text), /not a size/);
+    for (const text of ['5', '1.5', '86,400,000']) await assert.rejects(read('a.ms', text), /needs a unit/);
     for (const text of ['6M', '1y6m', '6m2d']) await assert.rejects(read('a.ms', text), /ambiguous/);
   });
 };
