@@ -27,7 +27,8 @@ TEST_CASE("group: a member has lag before its first commit", "[stream][group]") 
 TEST_CASE("group: its lag counts partitions without a commit or a member", "[stream][group]") {
   Rig rig;
   rig.create("t", 3);
-  for (const std::int32_t partition : {0, 1, 2}) rig.produce(batch_of({"a", "b"}), {"t", partition});
+  for (const std::int32_t partition : {0, 1, 2})
+    rig.produce(batch_of({"a", "b"}), {"t", partition});
   REQUIRE(rig.commit({"g"}, 2, {"t", 1}) == Errc::none);
   std::vector<std::uint64_t> lags;
   const GroupInfo group = rig.broker->groups().value().at(0);

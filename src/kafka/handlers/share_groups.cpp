@@ -133,13 +133,13 @@ void handle(Call& call, wire::DescribeShareGroupOffsetsRequest& request,
       set_share_offsets(call, lags, asked.topics ? *asked.topics : visible_shares(call, lags),
                         answer);
     };
-    call.send(stream::DescribeShareGroup{asked.id},
-              [&call, &asked, &answer, measured](const auto& group) {
-                // An unknown group has no offsets.
-                if (group.status.code == Code::group_id_not_found) return measured({});
-                if (set_share_status(answer, group.status))
-                  stream::group_lag(*call.context().routed, asked.id, call.then<ShareLags>(measured));
-              });
+    call.send(stream::DescribeShareGroup{asked.id}, [&call, &asked, &answer,
+                                                     measured](const auto& group) {
+      // An unknown group has no offsets.
+      if (group.status.code == Code::group_id_not_found) return measured({});
+      if (set_share_status(answer, group.status))
+        stream::group_lag(*call.context().routed, asked.id, call.then<ShareLags>(measured));
+    });
   }
 }
 

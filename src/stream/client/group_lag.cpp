@@ -133,8 +133,7 @@ void group_lags(Service& service, std::vector<std::string> groups,
       for (const GroupPositions& group : found) {
         lags.push_back({group.committed.error});
         for (const CommittedOffset& one : group.committed.offsets)
-          lags.back().items.push_back(
-              lag_of(one, group, described[places.at(one.partition)]));
+          lags.back().items.push_back(lag_of(one, group, described[places.at(one.partition)]));
       }
       done(std::move(lags));
     };
