@@ -1,5 +1,6 @@
 // Folders that were deleted behind the broker's back.
 #include "stream/rig.hpp"
+#include "support/temp_dir.hpp"
 
 namespace varve::stream {
 namespace {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/api/cluster.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/time_range.hpp"
 #include "stream/partition/partition_holds.hpp"
