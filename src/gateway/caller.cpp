@@ -32,7 +32,9 @@ void HostRates::forget_idle_hosts() {
 
 std::optional<Denial> Caller::check(Operation operation, ResourceType type,
                                     std::string_view resource) const {
-  if (allows(operation, type, resource)) return std::nullopt;
+  const bool is_allowed = allows(operation, type, resource);
+  auth::note_access(service_, principal, operation, type, resource, is_allowed);
+  if (is_allowed) return std::nullopt;
   return Denial{operation_name(operation) + " on the " + auth::acl_name(type), resource};
 }
 

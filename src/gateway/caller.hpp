@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "auth/access_outcomes.hpp"
 #include "net/rate_limit.hpp"
 #include "varve/auth/listener_security.hpp"
 
@@ -39,11 +40,12 @@ struct Denial {
   std::string_view resource{};  // borrowed from the request
 };
 
-// Borrows the listener's settings and rates. Not thread-safe.
+// Borrows the broker, and the listener's settings and rates. Not thread-safe.
 class Caller {
  public:
-  Caller(const auth::ListenerSecurity& security, HostRates& rates, auth::Principal who = {})
-      : principal(std::move(who)), security_(security), rates_(rates) {}
+  Caller(stream::Service& service, const auth::ListenerSecurity& security, HostRates& rates,
+         auth::Principal who = {})
+      : principal(std::move(who)), service_(service), security_(security), rates_(rates) {}
 
   // Counts one request. Returns false if that exceeds the rate of the caller's address.
   bool try_spend_rate() const { return rates_.try_spend(principal.host); }
@@ -53,9 +55,7 @@ class Caller {
     return security_.client_certificates == ClientCertificates::required &&
            principal.kind != auth::Principal::Kind::certificate;
   }
-  bool needs_login() const noexcept {
-    return lacks_certificate() || security_.needs_login(principal);
-  }
+  bool needs_login() const { return lacks_certificate() || security_.needs_login(principal); }
   bool is_revoked() const { return security_.is_revoked(principal); }
 
   // Checks the password, and becomes that user if it is accepted. `call` owns this object, and its
@@ -66,6 +66,8 @@ class Caller {
     auto checked = [this, who = security_.access->principal_of(user, principal.host),
                     next = std::move(next)](auth::PasswordCheck check) {
       if (check == auth::PasswordCheck::accepted) principal = who;
+      if (check != auth::PasswordCheck::busy)
+        auth::note_login(service_, principal.host, check == auth::PasswordCheck::accepted);
       next(check);
     };
     security_.access->check_password(user, password, principal.host,
@@ -84,6 +86,7 @@ class Caller {
   auth::Principal principal;
 
  private:
+  stream::Service& service_;
   const auth::ListenerSecurity& security_;
   HostRates& rates_;
 };

@@ -105,6 +105,15 @@ void Call::refuse_if(const std::optional<gateway::Denial>& denial, std::string f
                             in_quotes(denial->resource))};
 }
 
+void Call::authorize(Operation operation, ResourceType type, std::string_view name,
+                     std::string field) const {
+  // The request would wait for the node, and then run without the ACLs that it has learned.
+  if (const auto cluster = catalog().cluster(); cluster && !cluster->ready)
+    throw to_failure(
+        {stream::Errc::broker_not_available, "this node has not joined its cluster yet"}, "");
+  refuse_if(caller.check(operation, type, name), std::move(field));
+}
+
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view name,
                                   const std::string& field) const {
   authorize(operation, ResourceType::topic, name, field);

@@ -80,9 +80,7 @@ class Call : public std::enable_shared_from_this<Call> {
     return {service(), context.options.logger, "grpc", caller.principal};
   }
   void authorize(Operation operation, ResourceType type, std::string_view name,
-                 std::string field) const {
-    refuse_if(caller.check(operation, type, name), std::move(field));
-  }
+                 std::string field) const;
   void authorize_creation(std::string_view topic) const {
     refuse_if(caller.check_topic_creation(topic), "topic");
   }
@@ -96,7 +94,7 @@ class Call : public std::enable_shared_from_this<Call> {
 
   Context& context;
   const Method& method;
-  gateway::Caller caller{context.options.security, context.request_rates};
+  gateway::Caller caller{*context.service, context.options.security, context.request_rates};
   std::string first_topic;  // for traces
 
  protected:

@@ -7,7 +7,7 @@
 namespace varve::inline v0::http {
 
 Call::Call(Context& context, auth::Principal who)
-    : caller(context.security, *context.request_rates, std::move(who)),
+    : caller(*context.service, context.security, *context.request_rates, std::move(who)),
       context_(context),
       lease_(context.request_memory) {}
 

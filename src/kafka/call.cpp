@@ -3,6 +3,7 @@
 #include <exception>
 #include <initializer_list>
 
+#include "auth/access_outcomes.hpp"
 #include "kafka/wire/diagnostics.hpp"
 
 namespace varve::inline v0::kafka {
@@ -78,7 +79,9 @@ bool Call::allows(auth::Operation operation, auth::ResourceType type, std::strin
 
 wire::Code Call::authorize(auth::Operation operation, auth::ResourceType type,
                            std::string_view name) const {
-  if (allows(operation, type, name)) return wire::Code::none;
+  const bool is_allowed = allows(operation, type, name);
+  auth::note_access(service(), session().principal, operation, type, name, is_allowed);
+  if (is_allowed) return wire::Code::none;
   context().reporter.denied(session().principal, api().name, name);
   switch (type) {
     case auth::ResourceType::topic:

@@ -71,10 +71,56 @@ TEST_CASE("outcomes: a lasting failure is a finding and a log line, whatever its
   CHECK(reported_by(outcomes).empty());
 }
 
-TEST_CASE("outcomes: a fail-over and a client's own mistakes are no findings", "[health]") {
+TEST_CASE("outcomes: a client's own mistakes are a finding if it never succeeds", "[health]") {
   Outcomes outcomes;
+  for (int i = 0; i < 3; ++i) {
+    fail_appends(outcomes, stream::Errc::invalid_record, 10);
+    CHECK(reported_by(outcomes).empty());
+    succeed_append(outcomes);
+  }
   fail_appends(outcomes, stream::Errc::invalid_record, 17);
+  CHECK(reported_by(outcomes).at(0).key() == stream::FindingKey{"client-failing", -1, "t"});
+  SECTION("it succeeds") { succeed_append(outcomes); }
+  SECTION("it gives up") { std::this_thread::sleep_for(61s); }
   CHECK(reported_by(outcomes).empty());
+}
+
+TEST_CASE("outcomes: a member that can never commit is a finding, and rebalances are none",
+          "[health]") {
+  const stream::Context context{{}, stream::make_memory_volume(), {}, {}, {}, {}};
+  Outcomes& outcomes = *context.outcomes;
+  const auto answer = [&]<class R>(const R& request, stream::Errc code) {
+    stream::Sent<R> sent{request, [](const auto&) {}};
+    stream::watch_request(outcomes, Outcomes::Role::owner, sent);
+    sent.done(request.failed({code}));
+  };
+  const auto commit = [&](std::initializer_list<std::int32_t> partitions, stream::Errc code) {
+    stream::CommitOffsets request{{"billing"}};
+    for (const std::int32_t index : partitions) request.offsets.push_back({{"t", index}});
+    answer(request, code);
+  };
+  for (int round = 0; round < 5; ++round) {
+    answer(stream::Heartbeat{{"billing"}}, stream::Errc::rebalance_in_progress);
+    commit({1}, stream::Errc::rebalance_in_progress);
+    commit({1}, stream::Errc::illegal_generation);
+    std::this_thread::sleep_for(20s);
+    CHECK(reported_by(outcomes).empty());
+    commit({0, 1}, stream::Errc::none);
+  }
+  for (int round = 0; round < 3; ++round) {
+    commit({1}, stream::Errc::unknown_member_id);
+    commit({0}, stream::Errc::none);
+    std::this_thread::sleep_for(6min);  // above the default of max.poll.interval.ms
+    outcomes.review(context);
+  }
+  CHECK(reported_by(outcomes).at(0).key() ==
+        stream::FindingKey{"client-failing", -1, "", "billing"});
+  commit({1}, stream::Errc::none);
+  CHECK(reported_by(outcomes).empty());
+}
+
+TEST_CASE("outcomes: a fail-over is no finding", "[health]") {
+  Outcomes outcomes;
   fail_appends(outcomes, stream::Errc::not_enough_replicas, 8);
   CHECK(reported_by(outcomes).empty());
   fail_appends(outcomes, stream::Errc::not_enough_replicas, 10);

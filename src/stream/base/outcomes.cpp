@@ -22,6 +22,14 @@ constexpr std::chrono::seconds short_echo{3};
 constexpr std::chrono::minutes run_lifetime{5};
 constexpr std::size_t runs_per_work_max = 1000;
 
+// Only the client's owner can end it, and one client must not fail the checks of a whole cluster.
+constexpr Check client_failing{"client-failing", Severity::warning};
+// A rebalance or a fail-over refuses a client once or twice, or for a short time.
+constexpr std::size_t streak_count_min = 3;
+constexpr std::size_t streaks_max = 10'000;
+// A consumer that is too slow for its group commits less often than max.poll.interval.ms.
+constexpr std::chrono::minutes commit_streak_lifetime{60};
+
 // " in 2 partitions of 'orders', such as partition 0, for group 'billing'"
 std::string place_of(const FindingScope& scope, std::size_t partitions) {
   std::string place;
@@ -56,6 +64,9 @@ Outcomes::Verdict Outcomes::verdict_of(Errc code, Role role) {
     return Verdict::transition;
   if (is_among({policy_violation, group_max_size_reached, share_session_limit_reached}))
     return is_owner ? Verdict::limit : Verdict::ignored;
+  if (is_among({rebalance_in_progress, member_id_required, group_id_not_found,
+                transactional_id_not_found}))
+    return Verdict::step;
   // clang-format off
   const bool is_clients = is_among({
       // A request that is wrong
@@ -66,17 +77,17 @@ Outcomes::Verdict Outcomes::verdict_of(Errc code, Role role) {
       unsupported_assignor, invalid_regular_expression, non_empty_group, group_subscribed_to_topic,
       operation_not_attempted,
       // One about something that does not exist
-      offset_out_of_range, unknown_topic_or_partition, unknown_topic_id, group_id_not_found,
-      transactional_id_not_found, share_session_not_found,
+      offset_out_of_range, unknown_topic_or_partition, unknown_topic_id, share_session_not_found,
       // One of a client that must first catch up, or has been replaced
-      illegal_generation, unknown_member_id, rebalance_in_progress, member_id_required,
+      illegal_generation, unknown_member_id,
       out_of_order_sequence_number, invalid_producer_epoch, invalid_txn_state,
       invalid_producer_id_mapping, transaction_coordinator_fenced, fenced_leader_epoch,
       fenced_instance_id, unstable_offset_commit, producer_fenced, fenced_member_epoch,
       unreleased_instance_id, stale_member_epoch, transaction_abortable, invalid_record_state,
       invalid_share_session_epoch, fenced_state_epoch});
   // clang-format on
-  return is_clients || (!is_owner && code == storage_error) ? Verdict::ignored : Verdict::fault;
+  if (is_clients) return Verdict::refusal;
+  return !is_owner && code == storage_error ? Verdict::ignored : Verdict::fault;
 }
 
 std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScope scope,
@@ -93,9 +104,12 @@ std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScop
 
 void Outcomes::end(Attempt& attempt, Errc code, std::string_view message, Role role) noexcept {
   attempt.stop_waiting();
-  if (code == Errc::none && !has_failures_) return;
+  if (code == Errc::none && !has_failures_ && !has_refusals_) return;
   (void)detail::guarded([&] {
     record(attempt.work_, {attempt.scope_, attempt.source_}, code, message, role, attempt.began_);
+    if (attempt.parts_.empty()) attempt.add_part(attempt.source_);
+    for (const std::size_t part : attempt.parts_)
+      record_streak(attempt.work_, attempt.scope_, part, code, role);
   });
 }
 
@@ -108,9 +122,40 @@ void Outcomes::note(const Work& kind, const FindingScope& scope, const Status& s
 
 void Outcomes::note(const Work& kind, const TopicPartition& of, const Status& status,
                     Role role) noexcept {
-  if (status.ok() && !has_failures_) return;
+  if (status.ok() && !has_failures_ && !has_refusals_) return;
   (void)detail::guarded([&] {
-    record(kind, {{of.topic, of.partition}, 0}, status.code, status.message, role, Clock::now());
+    const RunKey key{{of.topic, of.partition}, 0};
+    record(kind, key, status.code, status.message, role, Clock::now());
+    record_streak(kind, key.first, key.second, status.code, role);
+  });
+}
+
+void Outcomes::record_streak(const Work& kind, const FindingScope& scope, std::size_t source,
+                             Errc code, Role role) {
+  if (role != Role::owner) return;
+  if (code == Errc::none) return note_client(kind.name, scope, source, "");
+  const Verdict verdict = verdict_of(code, role);
+  if (verdict == Verdict::refusal || (verdict == Verdict::step && kind.name == work::commits.name))
+    note_client(kind.name, scope, source, to_text(code));
+}
+
+void Outcomes::note_client(std::string_view name, const FindingScope& scope, std::size_t client,
+                           std::string_view refusal) noexcept {
+  if (refusal.empty() && !has_refusals_) return;
+  (void)detail::guarded([&] {
+    const StreakKey key{name, scope, client};
+    const Clock::time_point now = Clock::now();
+    const std::lock_guard lock(mutex_);
+    if (refusal.empty()) {
+      streaks_.erase(key);
+    } else if (streaks_.size() < streaks_max || streaks_.contains(key)) {
+      Streak& streak = streaks_.try_emplace(key, Streak{{}, 0, now, now}).first->second;
+      streak.why = refusal;
+      ++streak.count;
+      streak.longest_gap =
+          std::max(streak.longest_gap, now - std::exchange(streak.refused_at, now));
+    }
+    has_refusals_ = !streaks_.empty();
   });
 }
 
@@ -118,7 +163,8 @@ void Outcomes::record(const Work& kind, const RunKey& key, Errc code, std::strin
                       Role role, Clock::time_point began) {
   const bool is_known = !kind.failing.name.empty();
   const Verdict verdict = is_known && code != Errc::none ? Verdict::fault : verdict_of(code, role);
-  if (verdict == Verdict::ignored) return;
+  if (verdict == Verdict::ignored || verdict == Verdict::step || verdict == Verdict::refusal)
+    return;
   const std::lock_guard lock(mutex_);
   auto failures = failures_.find(kind.name);
   if (verdict == Verdict::success) {
@@ -168,7 +214,37 @@ bool Outcomes::lasts(const Failures& failures, const Run& run, Clock::time_point
 void Outcomes::report(Findings& all) const {
   report_failures(true, all);
   report_failures(false, all);
+  report_streaks(all);
   report_waits(all);
+}
+
+// One finding for each kind of request and each topic or group.
+void Outcomes::report_streaks(Findings& all) const {
+  const Clock::time_point now = Clock::now();
+  std::set<std::tuple<std::string_view, std::string_view, std::string_view>> reported;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [key, streak] : streaks_) {
+    const auto& [name, scope, client] = key;
+    const auto echo = std::max<Clock::duration>(fault_echo, 2 * streak.longest_gap);
+    if (streak.count < streak_count_min || streak.refused_at - streak.began < transition_span ||
+        now > streak.refused_at + echo || !reported.emplace(name, scope.topic, scope.group).second)
+      continue;
+    // A gateway knows no partition.
+    const std::string place = scope.partition < 0 && !scope.topic.empty()
+                                  ? fmt::format(" for '{}'", scope.topic)
+                                  : place_of(scope, 1);
+    const char* const remedy =
+        name == work::commits.name
+            ? "find the member with 'varve group describe'; if it is too slow for its group, raise "
+              "its max.poll.interval.ms or let it take fewer records"
+            : "read the client's errors; the broker's log names the hosts of denied clients";
+    all.emplace_back(
+           client_failing,
+           fmt::format("a client's {}{} have failed {} times in a row, most recently with {}", name,
+                       place, streak.count, streak.why),
+           remedy, scope)
+        .age = age_at(now, streak.began);
+  }
 }
 
 // The partitions of a topic that fail with the same code make one finding.
@@ -262,6 +338,11 @@ void Outcomes::drop_old_runs() {
   }
   std::erase_if(failures_, [](const auto& one) { return one.second.runs.empty(); });
   has_failures_ = !failures_.empty();
+  std::erase_if(streaks_, [now](const auto& one) {
+    const bool is_commit = std::get<0>(one.first) == work::commits.name;
+    return now > one.second.refused_at + (is_commit ? commit_streak_lifetime : run_lifetime);
+  });
+  has_refusals_ = !streaks_.empty();
 }
 
 void Outcomes::review(const Context& context) {

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,7 @@ struct Work {
 namespace work {
 inline constexpr Work appends{"appends"};
 inline constexpr Work reads{"reads"};
+inline constexpr Work commits{"offset commits"};
 }  // namespace work
 
 // Any thread, under any lock. No member but review() calls other code.
@@ -60,12 +62,15 @@ class VARVE_EXPORT Outcomes {
 
     void note_progress() { due_ = Clock::now() + work_.patience; }
     void stop_waiting() { due_ = Clock::time_point::max(); }
+    // Before it ends. Its refusal or success then counts for each part, instead of for its source.
+    void add_part(std::size_t part) { parts_.push_back(part); }
 
    private:
     friend class Outcomes;
     const Work& work_;
     const FindingScope scope_;
     const std::size_t source_;
+    std::vector<std::size_t> parts_;
     const Clock::time_point began_ = Clock::now();
     std::atomic<Clock::time_point> due_;
   };
@@ -81,6 +86,12 @@ class VARVE_EXPORT Outcomes {
   void note(const Work& kind, const TopicPartition& of, const Status& status,
             Role role = Role::owner) noexcept;
 
+  // The outcome of what a gateway decides itself. `name` is static and in the plural, and an empty
+  // `refusal` is a success, which need only be told while has_refusals().
+  void note_client(std::string_view name, const FindingScope& scope, std::size_t client,
+                   std::string_view refusal) noexcept;
+  bool has_refusals() const noexcept { return has_refusals_; }
+
   void report(Findings& all) const;
   // Another finding explains this one of report(), which then ends together with it.
   void mark_explained(const Finding& finding);
@@ -90,7 +101,9 @@ class VARVE_EXPORT Outcomes {
  private:
   enum class Verdict : std::uint8_t {
     success,
-    ignored,     // the client's own mistake, or a step of a protocol
+    ignored,     // another node counts it
+    step,        // of a protocol, or the answer to a question
+    refusal,     // the client's own mistake, which matters if it never succeeds
     transition,  // normal during a fail-over
     limit,
     fault
@@ -113,12 +126,25 @@ class VARVE_EXPORT Outcomes {
     std::map<RunKey, Run> runs{};
   };
 
+  // The refusals of one client or part since its last success.
+  struct Streak {
+    std::string why{};
+    std::size_t count = 0;
+    Clock::time_point began{};
+    Clock::time_point refused_at{};
+    Clock::duration longest_gap{};
+  };
+  using StreakKey = std::tuple<std::string_view, FindingScope, std::size_t>;
+
   static Verdict verdict_of(Errc code, Role role);
   static Check check_of(const Failures& failures, const Run& run);
   static bool lasts(const Failures& failures, const Run& run, Clock::time_point now);
   void record(const Work& kind, const RunKey& key, Errc code, std::string_view message, Role role,
               Clock::time_point began);
   void report_failures(bool of_known_check, Findings& all) const;
+  void record_streak(const Work& kind, const FindingScope& scope, std::size_t source, Errc code,
+                     Role role);
+  void report_streaks(Findings& all) const;
   void report_waits(Findings& all) const;
   void drop_old_runs();
 
@@ -129,6 +155,8 @@ class VARVE_EXPORT Outcomes {
   mutable std::mutex mutex_;
   std::map<std::string, Failures, std::less<>> failures_;  // by the name of the Work
   std::atomic<bool> has_failures_{false};
+  std::map<StreakKey, Streak> streaks_;
+  std::atomic<bool> has_refusals_{false};
 
   // For review().
   std::set<std::pair<std::string, FindingScope>> logged_;

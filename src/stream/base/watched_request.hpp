@@ -15,7 +15,6 @@ namespace varve::inline v0::stream {
 
 namespace work {
 inline constexpr Work lookups{"requests for offsets"};
-inline constexpr Work commits{"offset commits"};
 inline constexpr Work coordination{"requests to the coordinator"};
 // Only the application can end such a wait, as with an open transaction.
 inline constexpr Work rebalances{
@@ -106,6 +105,12 @@ void watch_request(Outcomes& outcomes, Outcomes::Role role, Sent<R>& sent) {
     if constexpr (requires { sent.request.wait; }) extra = sent.request.wait;
     const auto attempt = outcomes.begin(*kind, scope_of_request(sent.request), extra,
                                         source_of_request(sent.request));
+    // So one member's commits do not hide that those for the partitions of another all fail.
+    if constexpr (std::same_as<R, CommitOffsets>) {
+      for (const CommittedOffset& one : sent.request.offsets)
+        attempt->add_part(std::hash<std::string>()(one.partition.topic) +
+                          static_cast<std::size_t>(one.partition.partition));
+    }
     if (kind == &work::rebalances && role == Outcomes::Role::sender) attempt->stop_waiting();
     watch_reply(outcomes, role, attempt, sent.done);
   }
