@@ -1,7 +1,6 @@
 // What varve's HTTP clients share. Only a module that links libcurl may include it.
 #pragma once
 
-#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <unistd.h>
 
@@ -10,6 +9,7 @@
 #include <string>
 
 #include "common/c_handle.hpp"
+#include "common/loopback.hpp"
 #include "varve/detail/base/keep_openssl.hpp"
 #include "varve/version.hpp"
 
@@ -55,13 +55,6 @@ class Url {
  private:
   CHandle<CURLU, curl_url_cleanup> parsed_{curl_url()};
 };
-
-// `host` is written as in a URL. It is not resolved.
-inline bool is_loopback_host(const std::string& host) {
-  in_addr address{};
-  return host == "localhost" || host == "[::1]" ||
-         (host.starts_with("127.") && ::inet_pton(AF_INET, host.c_str(), &address) == 1);
-}
 
 // Returns false if memory is short.
 inline bool add_curl_header(CurlHeaders& headers, const std::string& line) noexcept {

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "common/loopback.hpp"
 #include "grpc/failure.hpp"
 #include "grpc/wire.hpp"
 #include "net/address.hpp"
@@ -179,6 +180,12 @@ Result<Client> Client::connect(ClientOptions options) {
     return Error(Errc::invalid_argument, "timeout and attempt_timeout must be positive");
   if (options.user.find(':') != std::string::npos)
     return Error(Errc::invalid_argument, "a Basic login cannot have a ':' in its user name");
+  const bool stays_here =
+      !options.use_proxy && common::is_loopback_host(net::split_address(options.address).host);
+  if (!options.user.empty() && !options.tls && !stays_here && !options.insecure)
+    return Error(Errc::invalid_argument, "this would send a password unencrypted to " +
+                                             options.address +
+                                             "; set tls, or insecure to allow it");
   VARVE_TRY_ASSIGN(const auto credentials, client_credentials(options.tls));
   ::grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);  // a page has at least one record, however large

@@ -39,6 +39,17 @@ struct Rig {
 
 }  // namespace
 
+// connect() opens no connection.
+TEST_CASE("the gRPC client sends no password unencrypted off this machine", "[grpc]") {
+  varve::grpc::ClientOptions options{.address = "127.0.0.1:9094", .user = "a", .password = "b"};
+  CHECK(Client::connect(options).has_value());
+  SECTION("another host") { options.address = "broker.invalid:9094"; }
+  SECTION("a proxy") { options.use_proxy = true; }
+  CHECK_THAT(Client::connect(options).error().message(), Catch::Contains("unencrypted"));
+  options.insecure = true;
+  CHECK(Client::connect(options).has_value());
+}
+
 TEST_CASE("the gRPC client writes, reads and commits", "[grpc]") {
   Rig rig;
   Client& client = rig.client;

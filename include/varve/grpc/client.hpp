@@ -37,6 +37,10 @@ struct ClientOptions {
   std::chrono::milliseconds attempt_timeout = std::chrono::seconds(10);
 
   bool use_proxy = false;  // follow the environment's grpc_proxy, https_proxy or http_proxy
+
+  // Allows a login without `tls` to another host or through a proxy, where anybody on the way can
+  // read the password.
+  bool insecure = false;
 };
 
 struct ConsumeOptions {

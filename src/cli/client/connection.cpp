@@ -1,6 +1,5 @@
 #include "connection.hpp"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <termios.h>
@@ -16,6 +15,7 @@
 
 #include "cli/parse.hpp"
 #include "cli/terminal.hpp"
+#include "common/loopback.hpp"
 #include "diagnosis.hpp"
 #include "options/text_encoding.hpp"
 #include "report.hpp"
@@ -25,11 +25,7 @@ namespace {
 
 constexpr std::size_t password_bytes_max = 1024;
 
-bool is_loopback(const BrokerAddress& address) {
-  in_addr ip{};
-  if (::inet_pton(AF_INET, address.host.c_str(), &ip) == 1) return ntohl(ip.s_addr) >> 24 == 127;
-  return address.host == "localhost" || address.host == "::1";
-}
+bool is_loopback(const BrokerAddress& address) { return common::is_loopback_host(address.host); }
 
 Error unreadable(std::string_view flag, const std::filesystem::path& file) {
   const std::error_code code(errno, std::generic_category());
