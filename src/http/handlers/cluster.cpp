@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "auth/finding_access.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "stream/client/cluster_health.hpp"
@@ -154,7 +155,10 @@ void get_cluster(Exchange& exchange) {
 void list_unsettled_partitions(Exchange& exchange) {
   exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
   const auto max = static_cast<std::size_t>(exchange.number("max", 1, 100'000).value_or(100));
-  const stream::ClusterHealth health = stream::summarize_cluster(exchange.service());
+  stream::ClusterHealth health = stream::summarize_cluster(exchange.service());
+  std::erase_if(health.unsettled, [&exchange](const stream::UnsettledPartition& one) {
+    return !auth::may_name_topic(exchange.caller, one.id.topic);
+  });
   Json list = Json::array();
   for (const stream::UnsettledPartition& one : health.unsettled) {
     if (list.size() == max) break;

@@ -1,6 +1,9 @@
 // The console's files, probes, findings, metrics and the broker's identity.
+#include <algorithm>
+
 #include <nlohmann/json.hpp>
 
+#include "auth/finding_access.hpp"
 #include "http/assets.hpp"
 #include "http/handlers/handlers.hpp"
 #include "stream/health/diagnosis.hpp"
@@ -53,12 +56,12 @@ void get_readiness(Exchange& exchange) {
   get_health(exchange);
 }
 
-// The findings name topics and groups, as the metrics do for the same permission.
 void list_findings(Exchange& exchange) {
   exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
   const auto per_check =
       static_cast<std::size_t>(exchange.number("max_per_check", 1, 10'000).value_or(10));
   const auto respond = [&exchange, per_check](stream::Findings all) {
+    auth::hide_denied_findings(exchange.caller, exchange.catalog(), all);
     Json list = Json::array();
     for (const stream::Finding& one : stream::abridged(std::move(all), per_check))
       list.push_back(finding_json(one));
@@ -67,8 +70,17 @@ void list_findings(Exchange& exchange) {
   stream::diagnose(exchange.service(), exchange.then<stream::Findings>(respond));
 }
 
+// Leaving out the series of some topics would silence their alerts, so it is all or nothing.
 void get_metrics(Exchange& exchange) {
   exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
+  const auto is_visible = [&exchange](const stream::TopicPtr& topic) {
+    return auth::may_name_topic(exchange.caller, topic->name);
+  };
+  if (!auth::may_name_topic(exchange.caller, "*") ||
+      !std::ranges::all_of(exchange.catalog().topics(), is_visible))
+    throw Failure(403, "access_denied",
+                  "the metrics name every topic; allow " + exchange.caller.principal.to_text() +
+                      " Describe on the topic '*', and deny it on none");
   const Site& site = exchange.site;
   if (!site.metrics) throw Failure(404, "unknown_route", "this server has no source of metrics");
   const auto body = std::make_shared<std::string>();

@@ -1,6 +1,7 @@
 // Requests about the nodes of the cluster, and about which of them hold and lead a partition.
 #include <map>
 
+#include "auth/finding_access.hpp"
 #include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
@@ -184,6 +185,7 @@ void handle(Call& call, wire::ListPartitionReassignmentsRequest& request,
   for (const stream::Reassignment& move : call.catalog().reassignments()) {
     const stream::TopicPartition& id = move.partition;
     if (request.topics && !wanted.contains({id.topic, id.partition})) continue;
+    if (!auth::may_name_topic(call, id.topic)) continue;
     partitions_of(response.topics, id.topic)
         .push_back({id.partition, move.replicas, move.adding, move.removing});
   }

@@ -3,6 +3,7 @@
 #include <array>
 #include <set>
 
+#include "auth/finding_access.hpp"
 #include "auth/transaction_access.hpp"
 #include "kafka/handlers/support.hpp"
 #include "stream/api/checks.hpp"
@@ -62,6 +63,7 @@ stream::Findings findings_of_topics(Call& call, const wire::VarveHealthRequest& 
   });
   // A cause may be about something that the caller must not see.
   for (stream::Finding& one : all) one.caused_by.reset();
+  auth::hide_denied_findings(call, call.catalog(), all);
   return all;
 }
 
@@ -73,7 +75,6 @@ void handle(Call& call, wire::VarveStatusRequest& /*request*/,
     response = {view->ready, stream::outage_of(*view), view->self};
 }
 
-// The findings name topics and groups, as the metrics do for the same permission.
 void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResponse& response) {
   if (request.topics) {
     response.is_of_topics = true;
@@ -91,11 +92,12 @@ void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResp
   if (response.error != Code::none) return;
   response.has_diagnosis = true;
   const bool of_both = request.of_both.value_or(false);
-  const auto reply = [&response, of_both](stream::Findings all) {
+  const auto reply = [&call, &response, of_both](stream::Findings all) {
     // VarveStatus has it.
     if (!of_both)
       std::erase_if(all,
                     [](const auto& one) { return one.check == stream::checks::unavailable.name; });
+    auth::hide_denied_findings(call, call.catalog(), all);
     set_findings(response, stream::abridged(std::move(all)));
   };
   if (!request.of_data) return reply(stream::known_findings(call.service()));

@@ -46,6 +46,7 @@ Lags replicas_in_log_dir(const Call& call, const wire::DescribeLogDirsRequest& r
   for (const stream::TopicPtr& topic : call.catalog().topics()) {
     const auto indexes = wanted.find(topic->name);
     if (request.topics && indexes == wanted.end()) continue;
+    if (!call.allows(Operation::describe, ResourceType::topic, topic->name)) continue;
     std::int32_t index = 0;
     for (const stream::PartitionMetadata& partition : topic->partitions) {
       if (std::ranges::count(partition.replicas, self) > 0 &&

@@ -6,12 +6,41 @@ import socket
 import struct
 import unittest
 
-from common import LISTENERS, GatewayTest
+from common import LISTENERS, GatewayTest, basic
 from varve_cluster import Cluster, json_lines, varve
 from varve_server import Server, wait_until
 
 SETTINGS = {**LISTENERS, "cluster.election_timeout": "500ms",
             "cluster.heartbeat_interval": "50ms"}
+
+
+class Permissions(GatewayTest):
+    def test_an_outage_names_only_the_topics_that_the_caller_may_describe(self):
+        cluster = self.enterContext(Cluster(3, {
+            **SETTINGS, "auth.users.admin": "admin secret", "auth.users.ann": "ann secret",
+            "auth.super_users": "admin"}))
+        self.server, self.headers = cluster.nodes[0], basic("admin")
+        for topic in ("orders", "salaries"):
+            self.create(topic)
+        self.call("POST", "/v1/acls", {"acls": [
+            {"principal": "ann", "operation": "describe", "resource": "cluster"},
+            {"principal": "ann", "operation": "read", "resource": "topic", "name": "orders"}]},
+            status=201)
+        cluster.nodes[2].kill()
+        password = self.server.root / "password"
+
+        def answers(user):
+            password.write_text(user + " secret")
+            return [*(str(self.call("GET", path, None, basic(user)))
+                      for path in ("/v1/findings", "/v1/cluster", "/v1/cluster/partitions")),
+                    varve("health", "-b", self.server.address, "--user", user, "--password-file",
+                          password, check=False).stdout]
+
+        wait_until(lambda: all("salaries" in one and "orders" in one for one in answers("admin")),
+                   "the outage")
+        for answer in answers("ann"):
+            self.assertIn("orders", answer)
+            self.assertNotIn("salaries", answer)
 
 
 class Health(GatewayTest):
