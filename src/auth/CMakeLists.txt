@@ -18,6 +18,7 @@ varve_add_component(
           acl_rules.cpp
           audit.cpp
           bearer_message.cpp
+          configured_users.cpp
           credential.cpp
           crypto.cpp
           jwt.cpp

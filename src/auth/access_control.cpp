@@ -22,19 +22,15 @@ namespace {
 constexpr std::size_t users_max = 100'000;
 constexpr std::size_t acls_max = 100'000;
 constexpr std::size_t removal_bytes_max = std::size_t{128} << 10;  // of one atomic write
-constexpr const char* acls_are_off =
-    "ACLs are stored but not enforced; set auth.acls and auth.super_users";
+constexpr const char* acls_are_off = "ACLs are stored but not enforced, because auth.acls is false";
 
-Result<void> store(stream::Service& service, std::vector<stream::KeyValue> changes,
-                   std::string_view space = stored::space) {
-  const auto start = [&](auto done) {
-    service.catalog().write_values(std::string(space), std::move(changes), std::move(done));
-  };
-  return stream::wait_for<stream::Status>(start).result();
+bool is_node_ready(const stream::Service& service) {
+  const auto view = service.catalog().cluster();
+  return !view || view->ready;
 }
 
 Result<void> load_all(const stream::Service& service, UserSet& users, AclSet& acls) {
-  if (const auto view = service.catalog().cluster(); view && !view->ready)
+  if (!is_node_ready(service))
     return Error(stream::Errc::broker_not_available, "this node has not joined its cluster yet");
   for (const stream::KeyValue& entry : service.catalog().values(stored::space))
     VARVE_TRY(stored::load(entry.key, entry.value.value_or(""), users, acls));
@@ -46,6 +42,14 @@ Error not_found(std::string context) {
 }
 
 }  // namespace
+
+Result<void> store_values(stream::Service& service, std::vector<stream::KeyValue> changes,
+                          std::string_view space) {
+  const auto start = [&](auto done) {
+    service.catalog().write_values(std::string(space), std::move(changes), std::move(done));
+  };
+  return stream::wait_for<stream::Status>(start).result();
+}
 
 Result<void> check_login(std::string_view user, std::string_view password) {
   VARVE_TRY(validate_user_name(user));
@@ -68,6 +72,13 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
     if (name.starts_with("User:")) name.erase(0, 5);
     impl->super_users.insert(std::move(name));
   }
+  if (!impl->enforce_acls && !impl->super_users.empty()) impl->enforce_acls = true;
+  for (auto& [user, password] : options.users) {
+    VARVE_TRY(check_login(user, password));
+    impl->configured.emplace(user, std::move(password));
+  }
+  impl->has_had_users = !impl->configured.empty();
+  impl->notice_stored();
   impl->users.decoy_key = random_bytes(32);  // stored with the first user
   impl->replicated = impl->service->catalog().cluster() != nullptr;
   if (!impl->replicated) VARVE_TRY(load_all(*impl->service, impl->users, impl->acls));
@@ -78,14 +89,29 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
 AccessControl::AccessControl(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 AccessControl::~AccessControl() { detail::dispose(impl_); }
 
+void AccessControl::Impl::notice_stored() {
+  const stream::Catalog& catalog = service->catalog();
+  if (catalog.value(stored::space, stored::decoy_key_name)) has_had_users = true;
+  if (enforce_acls || has_had_acls) return;
+  has_had_acls = catalog.value(stored::enforced_space, stored::enforced_acls_key) ||
+                 std::ranges::any_of(catalog.values(stored::space), stored::is_acl_key,
+                                     &stream::KeyValue::key);
+}
+
 void AccessControl::Impl::refresh() {
-  if (!replicated || revision == service->catalog().values_revision()) return;
+  // A node serves requests a moment before its revision tells that it is ready.
+  const auto is_current = [this] {
+    return revision == service->catalog().values_revision() &&
+           !(awaits_node && is_node_ready(*service));
+  };
+  if (!replicated || is_current()) return;
   const std::lock_guard reloading(reload_mutex);
+  if (is_current()) return;
   const std::uint64_t loading = service->catalog().values_revision();
-  if (revision == loading) return;
   UserSet next_users{{}, users.decoy_key};
   AclSet next_acls;
   const auto loaded = load_all(*service, next_users, next_acls);
+  notice_stored();
   if (!loaded) {
     next_users.users.clear();
     next_acls = {};
@@ -103,6 +129,7 @@ void AccessControl::Impl::refresh() {
     const auto now = users.users.find(name);
     if (now == users.users.end() || now->second != old) passwords.invalidate(name);
   }
+  awaits_node = !loaded && loaded.error() == stream::Errc::broker_not_available;
   revision = loading;
 }
 
@@ -110,6 +137,14 @@ Result<void> AccessControl::Impl::check_current() {
   refresh();
   const std::shared_lock lock(mutex);
   return unavailable ? Result<void>(*unavailable) : Result<void>();
+}
+
+Result<void> AccessControl::Impl::remember_enforcement() {
+  if (!enforces_acls() ||
+      service->catalog().value(stored::enforced_space, stored::enforced_acls_key))
+    return {};
+  return store_values(*service, {{std::string(stored::enforced_acls_key), stored::acl_value()}},
+                      stored::enforced_space);
 }
 
 void AccessControl::Impl::publish(const std::function<void()>& change) {
@@ -135,11 +170,12 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
   const bool creates = !deletes && !users.users.contains(name);
   lock.unlock();
   const bool marks = replicated && service->catalog().supports(stream::Feature::account_marks);
+  if (creates) VARVE_TRY(remember_enforcement());
   if (marks && creates)
-    VARVE_TRY(store(*service, {{name, Accounts::new_mark()}}, Accounts::mark_space));
-  VARVE_TRY(store(*service, std::move(changes)));
+    VARVE_TRY(store_values(*service, {{name, Accounts::new_mark()}}, Accounts::mark_space));
+  VARVE_TRY(store_values(*service, std::move(changes)));
   // If this fails, the mark stays until the next creation replaces it.
-  if (marks && deletes) static_cast<void>(store(*service, {{name}}, Accounts::mark_space));
+  if (marks && deletes) static_cast<void>(store_values(*service, {{name}}, Accounts::mark_space));
   std::optional<std::string> session_key;
   if (!deletes && !credentials[0].session_key.empty())
     session_key = session_key_value(credentials[0]);
@@ -148,6 +184,7 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
       accounts.remove(name);
       users.users.erase(name);
     } else {
+      has_had_users = true;
       accounts.add(name);
       users.users[name] = std::move(credentials);
     }
@@ -155,9 +192,10 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
   passwords.invalidate(name);
   for (const std::string_view space : {logout_space, session_key_space})
     if (deletes && service->catalog().value(space, name))
-      static_cast<void>(store(*service, {{name}}, space));
+      static_cast<void>(store_values(*service, {{name}}, space));
   // If this fails, the next login to the console stores it.
-  if (session_key) static_cast<void>(store(*service, {{name, session_key}}, session_key_space));
+  if (session_key)
+    static_cast<void>(store_values(*service, {{name, session_key}}, session_key_space));
   return {};
 }
 
@@ -173,6 +211,7 @@ Result<void> AccessControl::alter_user(std::string_view user, std::span<const Cr
   for (const Credential& credential : set) VARVE_TRY(validate(credential));
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());
+  VARVE_TRY(impl_->check_unconfigured(user));
   std::map<Mechanism, Credential> next;
   std::shared_lock lock(impl_->mutex);
   if (const auto found = impl_->users.users.find(user); found != impl_->users.users.end())
@@ -195,6 +234,7 @@ Result<void> AccessControl::alter_user(std::string_view user, std::span<const Cr
 Result<void> AccessControl::remove_user(std::string_view user) {
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());
+  VARVE_TRY(impl_->check_unconfigured(user));
   if (const std::shared_lock lock(impl_->mutex); !impl_->users.users.contains(user))
     return not_found("there is no user '" + std::string(user) + "'");
   return impl_->store_user(user, {});
@@ -210,6 +250,11 @@ std::vector<UserInfo> AccessControl::users() const {
       info.credentials.push_back({one.mechanism, one.iterations});
   }
   return all;
+}
+
+bool AccessControl::requires_login() const {
+  if (!impl_->has_had_users) impl_->refresh();
+  return impl_->has_had_users;
 }
 
 void AccessControl::check_password(std::string_view user, std::string_view password,
@@ -230,6 +275,9 @@ bool AccessControl::is_revoked(const Principal& principal) const {
   impl_->refresh();
   const std::shared_lock lock(impl_->mutex);
   const std::uint64_t account = impl_->accounts.number_of(principal.name);
+  if (principal.account == Accounts::of_token)
+    return account != Accounts::unknown || impl_->configured.contains(principal.name) ||
+           impl_->unavailable.has_value();
   return account == Accounts::unknown || account != principal.account;
 }
 
@@ -239,6 +287,11 @@ Result<void> AccessControl::add_acls(std::span<const Acl> acls) {
   for (const Acl& acl : acls) VARVE_TRY(validate(acl));
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());
+  if (!impl_->enforce_acls && !impl_->enforces_acls())
+    return Error(Errc::invalid_argument,
+                 "there is no super user, so the first ACL would lock out every other client; set "
+                 "auth.super_users, or auth.acls=false to store ACLs without enforcing them");
+  VARVE_TRY(impl_->remember_enforcement());
   std::vector<stream::KeyValue> changes;
   std::shared_lock lock(impl_->mutex);
   for (const Acl& acl : acls)
@@ -247,7 +300,7 @@ Result<void> AccessControl::add_acls(std::span<const Acl> acls) {
   if (impl_->acls.size() + changes.size() > acls_max)
     return Error(Errc::invalid_argument, "there would be more than 100,000 ACLs; use prefixes");
   lock.unlock();
-  VARVE_TRY(store(*impl_->service, std::move(changes)));
+  VARVE_TRY(store_values(*impl_->service, std::move(changes)));
   impl_->publish([&] {
     for (const Acl& acl : acls) impl_->acls.insert(acl);
   });
@@ -262,6 +315,7 @@ Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
   // Such a filter may still select an ACL that an earlier release has stored.
   if (const std::string why = why_unmatchable(filter); found.empty() && !why.empty())
     return Error(Errc::invalid_argument, "no ACL matches: " + why);
+  if (!found.empty()) VARVE_TRY(impl_->remember_enforcement());
   // A large removal takes several writes. Denies go last, so that an interruption grants nothing.
   std::stable_partition(found.begin(), found.end(),
                         [](const Acl& acl) { return acl.permission == Permission::allow; });
@@ -271,7 +325,7 @@ Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
       changes.push_back({stored::acl_key(found[last]), std::nullopt});
       bytes += changes.back().key.size() + 32;
     }
-    VARVE_TRY(store(*impl_->service, std::move(changes)));
+    VARVE_TRY(store_values(*impl_->service, std::move(changes)));
     impl_->publish([&] {
       for (std::size_t i = first; i < last; ++i) impl_->acls.erase(found[i]);
     });
@@ -285,7 +339,7 @@ std::vector<Acl> AccessControl::acls(const AclFilter& filter) const {
   return impl_->acls.select(filter);
 }
 
-bool AccessControl::enforces_acls() const noexcept { return impl_->enforce_acls; }
+bool AccessControl::enforces_acls() const { return impl_->enforces_acls(); }
 
 std::string AccessControl::why_unenforced(const Acl& acl) const {
   if (const auto valid = validate(acl); !valid) return valid.error().context();
@@ -293,7 +347,7 @@ std::string AccessControl::why_unenforced(const Acl& acl) const {
   std::string why = why_doubtful_resource(acl);
   if (why.empty() && principal_of(user, "").account == Accounts::unknown)
     why = why_doubtful_principal(user);
-  if (!impl_->enforce_acls) return why + (why.empty() ? "" : ". ") + acls_are_off;
+  if (!enforces_acls()) return why + (why.empty() ? "" : ". ") + acls_are_off;
   if (acl.permission == Permission::deny && impl_->super_users.contains(user))
     return "a deny is not enforced for the super user " + acl.principal +
            "; change auth.super_users or auth.admin";
@@ -307,7 +361,7 @@ std::string AccessControl::why_unrevoked(const AclFilter& filter,
     return "no ACL matches " + filter_text(filter) + "; compare it with the list of ACLs";
   for (const Acl& acl : removed.first(std::min(removed.size(), examined_max))) {
     if (acl.permission != Permission::allow || !validate(acl)) continue;
-    if (!impl_->enforce_acls) return acls_are_off;
+    if (!enforces_acls()) return acls_are_off;
     const Principal who{Principal::Kind::user, acl.principal.substr(user_prefix.size()), acl.host};
     if (impl_->is_exempt(who))
       return "the super user " + quoted_name(acl.principal) +

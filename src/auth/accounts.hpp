@@ -16,6 +16,7 @@ namespace varve::inline v0::auth {
 class Accounts {
  public:
   static constexpr std::uint64_t unknown = ~std::uint64_t{0};
+  static constexpr std::uint64_t of_token = unknown - 1;
 
   // A node of a cluster can learn of a deletion and a new creation at once, which looks like a new
   // password. So each creation first stores a random mark in this space, under the user's name.

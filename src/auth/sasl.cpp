@@ -55,7 +55,8 @@ struct SaslExchange::Impl {
       if (check.status != TokenCheck::Status::accepted) return done(failed(check.error));
       if (!identity.empty() && identity != check.user)
         return done(failed("the authorization identity must be empty or the token's user"));
-      SaslStep success = succeeded({}, {Principal::Kind::user, std::move(check.user), from});
+      SaslStep success =
+          succeeded({}, {Principal::Kind::user, std::move(check.user), from, Accounts::of_token});
       success.lifetime = check.lifetime;
       done(std::move(success));
     };

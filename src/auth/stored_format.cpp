@@ -109,12 +109,21 @@ std::string decoy_key_value(std::string_view key) {
   return writer.out;
 }
 
+bool is_acl_key(std::string_view key) { return key.starts_with(acl_key_prefix); }
+
+std::optional<Credential> first_credential(std::string_view value) {
+  UserSet one;
+  AclSet unused;
+  if (!load(user_key(""), value, one, unused)) return std::nullopt;
+  return one.users[""].front();
+}
+
 Result<void> load(std::string_view key, std::string_view value, UserSet& users, AclSet& acls) {
   FieldReader reader(value);
   std::uint64_t found_version = 0;
   reader(found_version);
   const bool is_user = key.starts_with(user_key_prefix);
-  const bool is_acl = key.starts_with(acl_key_prefix);
+  const bool is_acl = is_acl_key(key);
   if (found_version > version || !(is_user || is_acl || key == decoy_key_name))
     return Error(Errc::unsupported_format,
                  "the broker's users or ACLs were written by a newer version; upgrade varve");

@@ -2,6 +2,7 @@
 // docs/internals/stream-format.md.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,13 +13,22 @@
 namespace varve::inline v0::auth::stored {
 
 inline constexpr std::string_view space = "auth";
-inline constexpr std::string_view decoy_key_name = "decoy-key";
+inline constexpr std::string_view decoy_key_name = "decoy-key";  // stored with the first user
+
+// Earlier releases refuse unknown keys of `space`, but ignore these spaces.
+inline constexpr std::string_view enforced_space = "enforced";
+inline constexpr std::string_view enforced_acls_key = "acls";
+inline constexpr std::string_view configured_space = "configured-users";
 
 std::string user_key(std::string_view user);
 std::string user_value(std::span<const Credential> credentials);
 std::string acl_key(const Acl& acl);
 std::string acl_value();
 std::string decoy_key_value(std::string_view key);
+
+bool is_acl_key(std::string_view key);
+// Of a user_value(). Nothing if it has none, or is not understood.
+std::optional<Credential> first_credential(std::string_view value);
 
 // Adds one stored entry to the sets. An entry that is not understood might be a deny, so it is an
 // error: Errc::unsupported_format or Errc::corrupt.

@@ -194,6 +194,7 @@ class TokenIssuer {
 class TokenVerifier::Impl {
  public:
   std::deque<TokenIssuer> issuers;
+  std::vector<std::string> prefixes;  // in the same order
 };
 
 Result<void> TokenOptions::check() const {
@@ -233,6 +234,14 @@ Result<void> TokenVerifier::check_issuers(const std::vector<TokenOptions>& issue
     if (std::ranges::count(issuers, one.issuer, &TokenOptions::issuer) > 1)
       return Error(Errc::invalid_argument,
                    "the OAuth issuer " + one.issuer + " is configured twice; remove one");
+    const auto is_rival = [&one](const TokenOptions& other) {
+      return !other.share_principals && other.principal_prefix == one.principal_prefix;
+    };
+    if (std::ranges::count_if(issuers, is_rival) > 1)
+      return Error(Errc::invalid_argument,
+                   "the OAuth issuer " + one.issuer +
+                       " could log in as the users of another; give each its own "
+                       "principal_prefix, or set share_principals");
   }
   return {};
 }
@@ -240,6 +249,7 @@ Result<void> TokenVerifier::check_issuers(const std::vector<TokenOptions>& issue
 Result<std::shared_ptr<TokenVerifier>> TokenVerifier::open_all(std::vector<TokenOptions> issuers) {
   VARVE_TRY(check_issuers(issuers));
   auto impl = std::make_unique<Impl>();
+  for (const TokenOptions& one : issuers) impl->prefixes.push_back(one.principal_prefix);
   for (TokenOptions& one : issuers) VARVE_TRY(impl->issuers.emplace_back(std::move(one)).start());
   return std::shared_ptr<TokenVerifier>(new TokenVerifier(std::move(impl)));
 }
@@ -257,7 +267,15 @@ void TokenVerifier::check(std::string_view token, std::function<void(TokenCheck)
                           : std::ranges::find(issuers, claimed_issuer(*parsed), &TokenIssuer::name);
   if (issuer == issuers.end())
     return done({.error = "the token's issuer (iss) is not one of this broker's issuers"});
-  issuer->check(*std::move(parsed), std::move(done));
+  const std::size_t own =
+      impl_->prefixes[static_cast<std::size_t>(issuer - issuers.begin())].size();
+  issuer->check(
+      *std::move(parsed), [own, all = impl_->prefixes, done = std::move(done)](TokenCheck check) {
+        for (const std::string& prefix : all)
+          if (prefix.size() > own && check.user.starts_with(prefix))
+            return done({.error = "the token's user has the principal_prefix of another issuer"});
+        done(std::move(check));
+      });
 }
 
 std::uint64_t TokenVerifier::key_count() const {

@@ -73,6 +73,8 @@ class Call : public std::enable_shared_from_this<Call> {
 
   // These throw unless the caller may do it.
   void authorize(Operation operation, ResourceType type, std::string_view resource) const {
+    // Such a request would wait for the node, and then run without the ACLs that it has learned.
+    if (type != ResourceType::cluster || operation != Operation::describe) require_metadata();
     refuse_if(caller.check(operation, type, resource));
   }
   void authorize_creation(std::string_view topic) const {

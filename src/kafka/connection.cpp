@@ -153,7 +153,7 @@ void Connection::drain() {
 
 bool Connection::drain_if_revoked() {
   if (!context_.options.security.is_revoked(session_->principal)) return false;
-  if (!draining_) context_.reporter.dropped(stream_->remote(), "its user was deleted");
+  if (!draining_) context_.reporter.dropped(stream_->remote(), "its user was deleted or replaced");
   drain();
   return true;
 }
@@ -407,7 +407,7 @@ void Connection::on_closed(const std::string& why) {
   hooks_.closed(shared_from_this());
 }
 
-bool Connection::needs_login() const noexcept {
+bool Connection::needs_login() const {
   return context_.options.security.needs_login(session_->principal);
 }
 

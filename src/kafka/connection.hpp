@@ -70,7 +70,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void await(Awaiting what);
   void drop(const std::string& why);
   void on_closed(const std::string& why);
-  bool needs_login() const noexcept;
+  bool needs_login() const;
 
   Context& context_;
   const Hooks& hooks_;

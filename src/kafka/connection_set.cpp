@@ -35,7 +35,7 @@ void ConnectionSet::wake_starved() {
 }
 
 void ConnectionSet::watch_logins() {
-  if (context_.options.security.mechanisms.empty()) return;
+  if (!context_.options.security.access) return;
   login_timer_.expires_after(std::chrono::seconds(1));
   login_timer_.async_wait([this](const asio::error_code& error) {
     if (error) return;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "auth/listener_lock.hpp"
 #include "kafka/client_quotas.hpp"
 #include "kafka/connection_set.hpp"
 #include "kafka/context.hpp"
@@ -54,6 +55,7 @@ class Server::Impl {
             io_, listener_options(context_.options.limits, *service),
             [this](const auto& stream) { accept(stream); },
             [this](const auto& peer, const auto& why) { context_.reporter.refused(peer, why); }) {
+    context_.options.security = auth::bound_to(service, context_.options.security);
     context_.routed = service.get();
     context_.share_sessions = std::make_unique<ShareSessions>(*service);
     context_.mailbox =

@@ -133,8 +133,72 @@ TEST_CASE("auth: ACLs deny by default, spare super users and survive a restart",
   CHECK_FALSE(site.may_read("alice", "t1"));
   CHECK(site.access->allowed_operations({auth::Principal::Kind::user, "alice"}, ResourceType::topic,
                                         "t2") == (1U << 3 | 1U << 8));
-  site.restart({});
+  site.restart({.enforce_acls = false});
   CHECK(site.may_read("anybody", "t1"));
+}
+
+TEST_CASE("auth: stored ACLs are enforced by default, also after the last one is gone", "[auth]") {
+  SecuredBroker site;
+  site.access->add_acls(read_acls(0, 1)).value();
+  site.restart({});
+  CHECK(site.may_read("alice", "t0"));
+  CHECK_FALSE(site.may_read("anybody", "t0"));
+  site.access->remove_acls({}).value();
+  CHECK_FALSE(site.may_read("alice", "t0"));
+  site.restart({});
+  CHECK_FALSE(site.may_read("alice", "t0"));
+}
+
+TEST_CASE("auth: the first ACL needs a super user or an explicit choice", "[auth]") {
+  SecuredBroker site;
+  site.restart({});
+  CHECK(site.may_read("anybody", "t0"));
+  CHECK(fails_with(site.access->add_acls(read_acls(0, 1)), Errc::invalid_argument,
+                   {"auth.super_users"}));
+  site.restart({.enforce_acls = false});
+  site.access->add_acls(read_acls(0, 1)).value();
+  site.restart({});
+  CHECK_FALSE(site.may_read("anybody", "t0"));
+}
+
+TEST_CASE("auth: stored users require a login, also after the last one is gone", "[auth]") {
+  SecuredBroker site;
+  const auto needs_login = [&](bool allow_anonymous = false) {
+    return auth::ListenerSecurity{.access = site.access, .allow_anonymous = allow_anonymous}
+        .needs_login({});
+  };
+  CHECK_FALSE(needs_login());
+  site.access->set_password("alice", "secret").value();
+  CHECK(needs_login());
+  CHECK_FALSE(needs_login(true));
+  site.access->remove_user("alice").value();
+  site.restart({});
+  CHECK(needs_login());
+}
+
+TEST_CASE("auth: a configured user changes and goes only with the configuration", "[auth]") {
+  using Names = std::vector<std::string>;
+  SecuredBroker site;
+  const auto start_with = [&](std::map<std::string, std::string> users) {
+    site.restart({.users = std::move(users)});
+    return site.access->store_configuration().value();
+  };
+  CHECK(start_with({{"a/b", "first"}, {"bob", "secret"}}).stored == Names{"a/b", "bob"});
+  site.access->set_password("carol", "own").value();
+  CHECK(fails_with(site.access->set_password("bob", "x"), Errc::invalid_argument, {"auth.users"}));
+  CHECK(fails_with(site.access->remove_user("bob"), Errc::invalid_argument, {"auth.users"}));
+  CHECK(start_with({{"a/b", "first"}, {"bob", "secret"}}).stored.empty());
+
+  const auth::ConfiguredUsers changes = start_with({{"a/b", "second"}});
+  CHECK(changes.stored == Names{"a/b"});
+  CHECK(changes.deleted == Names{"bob"});
+  CHECK(site.logs_in("a/b", "second"));
+  CHECK_FALSE(site.logs_in("a/b", "first"));
+  CHECK_FALSE(site.logs_in("bob", "secret"));
+  site.access->set_password("bob", "own").value();
+  CHECK(start_with({{"a/b", "second"}}).deleted.empty());
+  CHECK(site.logs_in("bob", "own"));
+  CHECK(site.logs_in("carol", "own"));
 }
 
 TEST_CASE("auth: more ACLs than fit one write can be removed", "[auth]") {

@@ -124,7 +124,7 @@ TEST_CASE("acl rules: a removal that leaves access in place says why", "[auth]")
   CHECK(site.revoke({.host = "::1"}).empty());
   site.add(acl_with(&Acl::principal, "User:admin"));
   CHECK_THAT(site.revoke({}), Catch::Contains("super user"));
-  site.access = auth::AccessControl::open(site.broker).value();
+  site.access = auth::AccessControl::open(site.broker, {false}).value();
   site.add(bob_reads("t"));
   CHECK_THAT(site.revoke({}), Catch::Contains("not enforced"));
 }

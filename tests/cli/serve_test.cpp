@@ -145,8 +145,9 @@ TEST_CASE("serve: a password file creates the first administrator", "[serve]") {
              Catch::Contains("invalid user name or password"));
   CHECK(second.stop(SIGTERM) == 0);
 
-  const ServeProcess open(directory.path() / "data");
-  CHECK_THAT(open.event("security_warning").dump(), Catch::Contains("no login is required"));
+  const ServeProcess third(directory.path() / "data", {"--admin-password-file", password_file});
+  CHECK(third.event("audit").at("action") == "delete_credential");
+  CHECK(third.event("audit").at("resource") == "bob");
 }
 
 #endif

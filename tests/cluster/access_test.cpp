@@ -50,4 +50,42 @@ TEST_CASE("cluster: users and ACLs apply on every node that is ready", "[cluster
   CHECK_FALSE(may_read(*second));
 }
 
+TEST_CASE("cluster: a node with the default settings follows the others' security",
+          "[cluster][access]") {
+  TestCluster nodes(2);
+  nodes.start();
+  const auto first = auth::AccessControl::open(nodes[1], {.super_users = {"root"}}).value();
+  const auto second = auth::AccessControl::open(nodes[2]).value();
+  CHECK(may_read(*second));
+  CHECK_FALSE(second->requires_login());
+  first->set_password("alice", "secret").value();
+  CHECK(comes_true([&] { return second->requires_login(); }));
+  CHECK_FALSE(may_read(*second));
+}
+
+TEST_CASE("cluster: a node's outdated configuration brings back no password", "[cluster][access]") {
+  TestCluster nodes(2);
+  nodes.start();
+  const auto configure = [&](int id, std::map<std::string, std::string> users) {
+    // A write through a node makes it current.
+    REQUIRE(stream::wait_for<stream::Status>([&](const auto& done) {
+              nodes.service(id).catalog().write_values("test", {{"key", "value"}}, done);
+            }).ok());
+    const auto access = auth::AccessControl::open(nodes[id], {.users = std::move(users)}).value();
+    return access->store_configuration().value();
+  };
+  const auto access = auth::AccessControl::open(nodes[2]).value();
+  CHECK(configure(1, {{"alice", "old"}}).stored.size() == 1);
+  CHECK(configure(2, {{"alice", "old"}}).stored.empty());
+  CHECK(configure(1, {{"alice", "new"}}).stored.size() == 1);
+  CHECK(configure(2, {{"alice", "old"}}).outdated.size() == 1);
+  CHECK_FALSE(accepts(*access, "old"));
+  CHECK(access->remove_user("alice").error() == Errc::invalid_argument);
+
+  CHECK(configure(1, {}).deleted.empty());
+  CHECK(accepts(*access, "new"));
+  CHECK(configure(2, {}).deleted.size() == 1);
+  CHECK(access->users().empty());
+}
+
 }  // namespace varve::cluster

@@ -292,8 +292,28 @@ class MutualTls(unittest.TestCase):
 
 
 class Commands(unittest.TestCase):
-    def test_an_unenforced_acl_gets_a_warning(self):
+    def test_an_open_broker_takes_no_user_or_acl_by_default(self):
         with Server() as server:
+            for words, advice in [
+                    ("acl create --principal a --operation all --cluster", "auth.acls"),
+                    ("user create a --new-password-file password", "auth.mechanisms")]:
+                refused = varve(*words.split(), "-b", server.address, check=False)
+                self.assertNotEqual(refused.returncode, 0)
+                self.assertIn(advice, refused.stderr)
+            varve("topic", "list", "-b", server.address)
+
+    def test_a_secured_broker_does_not_start_without_its_settings(self):
+        with Server({"auth.admin_password": "secret"}) as server:
+            server.stop()
+            del server.settings["auth.admin_password"]
+            self.assertRaisesRegex(RuntimeError, "--admin-password-file", server.start)
+            server.settings["auth.acls"] = "false"
+            server.start()
+            refused = varve("topic", "list", "-b", server.address, check=False)
+            self.assertIn("--user", refused.stderr)
+
+    def test_an_unenforced_acl_gets_a_warning(self):
+        with Server({"auth.acls": "false"}) as server:
             made = varve("acl", "create", "--principal", "a", "--operation", "all", "--cluster",
                          "-b", server.address)
             self.assertIn("auth.acls", made.stderr)

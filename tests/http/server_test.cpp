@@ -39,6 +39,27 @@ struct SeenRequests final : stream::RequestObserver {
   std::vector<std::string> lines;
 };
 
+TEST_CASE("http: a server does not ignore the broker's users", "[http]") {
+  const TempDir directory;
+  auto broker = stream::Broker::open(directory.path()).value();
+  const auto start = [&](const auth::ListenerSecurity& security) {
+    return http::Server::start(broker, {.listen = "127.0.0.1:0", .security = security});
+  };
+  const auto access = auth::AccessControl::open(broker).value();
+  const auto unaware = start({}).value();
+  const auto aware = start({.access = access}).value();
+  CHECK_THAT(curl(unaware, "/v1/cluster"), Catch::EndsWith(" 200"));
+  CHECK_THAT(curl(aware, "/v1/cluster"), Catch::EndsWith(" 200"));
+
+  access->set_password("alice", "secret").value();
+  CHECK_THAT(curl(unaware, "/v1/cluster"), Catch::EndsWith(" 403"));
+  CHECK_THAT(curl(aware, "/v1/cluster"), Catch::EndsWith(" 401"));
+  CHECK_THAT(curl(aware, "/v1/cluster", "-u alice:secret"), Catch::EndsWith(" 200"));
+  CHECK_THAT(start({}).error().message(), Catch::Contains("allow_anonymous"));
+  CHECK_THAT(curl(start({.allow_anonymous = true}).value(), "/v1/cluster"),
+             Catch::EndsWith(" 200"));
+}
+
 TEST_CASE("http: an application supplies metrics and observes requests", "[http]") {
   const TempDir directory;
   auto broker = stream::Broker::open(directory.path()).value();

@@ -69,6 +69,7 @@ template <class Server, class ServerOptions>
 Server serve(stream::Broker& broker, ServerOptions options) {
   options.listen = "127.0.0.1:0";
   options.security.tls = tls();
+  options.security.allow_anonymous = true;
   return Server::start(broker, options).value();
 }
 

@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,9 +25,20 @@ namespace varve::inline v0::auth {
 
 struct AccessOptions {
   // If true, a request is denied unless an ACL allows it. If false, every request is allowed.
-  bool enforce_acls = false;
+  // Unset: true if there is a super user, or if the broker has ACLs or has enforced them before.
+  std::optional<bool> enforce_acls{};
   // Principals that ACLs do not apply to: "User:admin", or just "admin".
   std::vector<std::string> super_users{};
+  // The passwords of the users that the application's configuration owns, by name. See
+  // AccessControl::store_configuration().
+  std::map<std::string, std::string> users{};
+};
+
+// What AccessControl::store_configuration() did, as names of users.
+struct ConfiguredUsers {
+  std::vector<std::string> stored{};
+  std::vector<std::string> deleted{};
+  std::vector<std::string> outdated{};  // another node has stored a different password, which stays
 };
 
 // A user, without secrets.
@@ -59,6 +72,12 @@ class VARVE_EXPORT AccessControl {
   AccessControl& operator=(const AccessControl&) = delete;
   ~AccessControl();
 
+  // Call it at each start, in a cluster once the node is ready. It stores each password of
+  // AccessOptions::users that has changed since this node's last call, and deletes the users that
+  // no node configures any more. Until then, the three calls below refuse to change such a user
+  // with Errc::invalid_argument. Without a change it also succeeds on a full disk.
+  Result<ConfiguredUsers> store_configuration();
+
   // Creates the user or replaces its password, for all mechanisms. A name has 1 to 255 bytes and no
   // control characters, and is not "*" or "ANONYMOUS"; others return Errc::invalid_argument.
   Result<void> set_password(std::string_view user, std::string_view password);
@@ -70,6 +89,8 @@ class VARVE_EXPORT AccessControl {
   Result<void> remove_user(std::string_view user);
 
   std::vector<UserInfo> users() const;  // sorted by name
+  // Whether a user is configured or was ever stored. Deleting the last one does not reset it.
+  bool requires_login() const;
 
   // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes a few
   // microseconds, and `done` is called before this returns. Otherwise the password is hashed, and
@@ -82,11 +103,13 @@ class VARVE_EXPORT AccessControl {
   // check, so that a deletion during the check is not missed.
   Principal principal_of(std::string user, std::string host) const;
   // Whether the user of such a principal has been deleted since, even if its name exists again. It
-  // is then allowed nothing, and gateways end its connections. A new password revokes nothing.
+  // is then allowed nothing, and gateways end its connections. A new password revokes nothing. A
+  // token's principal is revoked while a user with a password has its name.
   bool is_revoked(const Principal& principal) const;
 
   // Adds all of them, up to 256 KiB, or none. Adding an existing ACL is not an error. Returns
-  // Errc::invalid_argument for one that validate() refuses.
+  // Errc::invalid_argument for one that validate() refuses, and if AccessOptions::enforce_acls is
+  // unset and ACLs are not in force, because the first one would lock everybody else out.
   Result<void> add_acls(std::span<const Acl> acls);
   // Returns the ACLs that it removed. Removing more than a thousand or so takes several writes, and
   // an error may then leave some of them. Returns Errc::invalid_argument if nothing matches and the
@@ -94,7 +117,7 @@ class VARVE_EXPORT AccessControl {
   Result<std::vector<Acl>> remove_acls(const AclFilter& filter);
 
   std::vector<Acl> acls(const AclFilter& filter = {}) const;
-  bool enforces_acls() const noexcept;
+  bool enforces_acls() const;
   // Why this ACL would not be enforced, with the remedy; empty if it would be. Also reports a
   // legal name that is probably a mistake, such as the group "a,b".
   std::string why_unenforced(const Acl& acl) const;

@@ -14,8 +14,8 @@ struct Principal {
   Kind kind = Kind::anonymous;
   std::string name = "ANONYMOUS";  // the user name, or the name taken from the certificate
   std::string host{};              // the client's IP address, without a port
-  // Ties a login by password to its stored user; see AccessControl::principal_of(). 0 for all other
-  // principals. It means nothing to another AccessControl, and comparisons ignore it.
+  // Ties a login to its stored user, or a token to having none; see AccessControl::is_revoked(). 0
+  // for other principals. It means nothing to another AccessControl, and comparisons ignore it.
   std::uint64_t account = 0;
 
   // The form used in ACLs, as in Kafka: "User:alice", "User:CN=alice,O=Example", "User:ANONYMOUS".

@@ -50,12 +50,15 @@ struct VARVE_EXPORT TokenOptions {
   // element, and `scope` or `scp` one such word. "a.b" also names the member `b` of the claim `a`.
   // Listing a value of `token_use` or `typ` admits that kind of token, such as an ID token.
   std::map<std::string, std::vector<std::string>> required_claims{};
-  // Precedes each user's name, to keep the users of several issuers apart. At most 128 bytes.
+  // Precedes each user's name, to keep the users of several issuers apart. At most 128 bytes. No
+  // issuer gets the names that start with the longer prefix of another.
   std::string principal_prefix{};
   // Holds a bearer token for `jwks_url`, as Kubernetes requires. It is read for each download.
   std::filesystem::path jwks_token_file{};
   // Admits tokens that are bound to a certificate or key (`cnf`). The binding is not verified.
   bool accept_bound_tokens = false;
+  // Allows the `principal_prefix` of another issuer, so that both log in as the same users.
+  bool share_principals = false;
 
   // Returns Errc::invalid_argument, naming the field. Reads no file and no URL.
   Result<void> check() const;

@@ -95,6 +95,7 @@ class NamedListener {
     const bool drops_sasl = protocol_ != Protocol::automatic && !needs_sasl;
     if (drops_sasl) security.mechanisms.clear();
     if (mechanisms_) security.mechanisms = *mechanisms_;
+    if (drops_sasl || mechanisms_) security.allow_anonymous = security.mechanisms.empty();
     if (protocol_ != Protocol::automatic && !needs_tls) {
       if ((is_own("tls.certificate") && !tls_.certificate.empty()) ||
           (is_own("tls.client_certificates") &&

@@ -1,7 +1,5 @@
 #include "oauth_settings.hpp"
 
-#include <set>
-
 namespace varve::cli::serve {
 namespace {
 
@@ -21,6 +19,7 @@ void declare_issuer(Settings& settings, const std::string& prefix, auth::TokenOp
   settings.add_path(prefix + "jwks_token_file", options.jwks_token_file);
   settings.add_text(prefix + "principal_prefix", options.principal_prefix);
   settings.add_bool(prefix + "accept_bound_tokens", options.accept_bound_tokens);
+  settings.add_bool(prefix + "share_principals", options.share_principals);
   const auto set_claim = [&options](const Value& value) {
     options.required_claims[value.name] = items_of(value);
     return Result<void>();
@@ -45,7 +44,7 @@ bool OAuthSettings::has_main() const noexcept {
   return !main_.jwks_url.empty() || !main_.jwks_file.empty() || !main_.issuer.empty() ||
          !main_.audiences.empty() || !main_.required_claims.empty() ||
          !main_.principal_prefix.empty() || !main_.jwks_token_file.empty() ||
-         main_.accept_bound_tokens;
+         main_.accept_bound_tokens || main_.share_principals;
 }
 
 // A variable has '_' for each '.'.
@@ -102,13 +101,6 @@ std::vector<auth::TokenOptions> OAuthSettings::issuers() const {
   if (has_main()) all.push_back(main_);
   for (const auto& [prefix, named] : named_) all.push_back(named.options);
   return all;
-}
-
-bool OAuthSettings::shares_principals() const {
-  std::set<std::string> prefixes;
-  for (const auth::TokenOptions& one : issuers())
-    if (!prefixes.insert(one.principal_prefix).second) return true;
-  return false;
 }
 
 }  // namespace varve::cli::serve

@@ -21,9 +21,6 @@ class OAuthSettings {
 
   std::vector<auth::TokenOptions> issuers() const;
 
-  // Whether two issuers have the same `principal_prefix`.
-  bool shares_principals() const;
-
  private:
   struct Named {
     auth::TokenOptions options{};

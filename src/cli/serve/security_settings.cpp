@@ -1,6 +1,5 @@
 #include "security_settings.hpp"
 
-#include <future>
 #include <memory>
 
 #include "auth/acl_rules.hpp"
@@ -22,26 +21,17 @@ Result<std::vector<auth::Mechanism>> parse_mechanisms(const Value& value) {
   return mechanisms;
 }
 
-// An unchanged password is not written again, so the server also starts on a full disk.
-Result<void> ensure_password(auth::AccessControl& access, const std::string& user,
-                             const std::string& password, Logger& logger) {
-  const auto checked = std::make_shared<std::promise<auth::PasswordCheck>>();
-  auto check = checked->get_future();
-  access.check_password(user, password, "",
-                        [checked](auth::PasswordCheck result) { checked->set_value(result); });
-  if (check.get() == auth::PasswordCheck::accepted) return {};
-  const Result<void> stored = access.set_password(user, password);
-  if (!stored)
-    return Error(stored.error().code(), "user '" + user + "': " + stored.error().context());
-  report(logger, LogLevel::info, "audit",
-         {{"action", "set_credential"},
-          {"resource", user},
-          {"details", "SCRAM-SHA-256 SCRAM-SHA-512"},
-          {"principal", "configuration"},
-          {"host", ""},
-          {"listener", ""},
-          {"outcome", "done"}});
-  return {};
+void audit_configured(Logger& logger, std::string_view action,
+                      const std::vector<std::string>& users) {
+  for (const std::string& user : users)
+    report(logger, LogLevel::info, "audit",
+           {{"action", action},
+            {"resource", user},
+            {"details", "SCRAM-SHA-256 SCRAM-SHA-512"},
+            {"principal", "configuration"},
+            {"host", ""},
+            {"listener", ""},
+            {"outcome", "done"}});
 }
 
 }  // namespace
@@ -175,21 +165,23 @@ Result<void> SecuritySettings::resolve(const Settings& settings) {
     passwords_[admin_] = admin_password_;
     super_users_.push_back(admin_);
   }
-  acls_ = acls_.value_or(!super_users_.empty());
-  if (!mechanisms_) {
+  // What stays unset is decided by what the broker has stored.
+  if (!super_users_.empty()) acls_ = acls_.value_or(true);
+  listener_.allow_anonymous = mechanisms_ && mechanisms_->empty();
+  if (!mechanisms_ && (!passwords_.empty() || uses_oauth())) {
     mechanisms_.emplace();
     if (!passwords_.empty())
       mechanisms_ = {auth::Mechanism::scram_sha_256, auth::Mechanism::scram_sha_512,
                      auth::Mechanism::plain};
     if (uses_oauth()) mechanisms_->push_back(auth::Mechanism::oauth_bearer);
   }
-  listener_.mechanisms = *mechanisms_;
+  if (mechanisms_) listener_.mechanisms = *mechanisms_;
   return {};
 }
 
 Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
                                                       const std::shared_ptr<Logger>& logger) const {
-  auto opened = auth::AccessControl::open(broker, {acls_.value_or(false), super_users_});
+  auto opened = auth::AccessControl::open(broker, {acls_, super_users_, passwords_});
   if (!opened) return opened.error();
   auth::ListenerSecurity security = listener_;
   security.access = *std::move(opened);
@@ -202,29 +194,42 @@ Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
   return security;
 }
 
+// Super users are not stored, so without them the administrator would be locked out. Release 0.5 did
+// not store that it enforced ACLs, so users alone are a reason for doubt too.
+Result<void> SecuritySettings::check_stored(const auth::AccessControl& access) const {
+  if (acls_) return {};
+  if (access.enforces_acls())
+    return Error(Errc::invalid_argument,
+                 "this broker enforces ACLs, but no super user is configured; repeat "
+                 "--admin-password-file or auth.super_users, or set auth.acls");
+  if (!mechanisms_ && access.requires_login())
+    return Error(Errc::invalid_argument,
+                 "this broker has users, but no security setting is given; repeat "
+                 "--admin-password-file or auth.users, or set auth.acls");
+  return {};
+}
+
 Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& logger) const {
-  const bool enforce = acls_.value_or(false);
-  for (const auto& [user, password] : passwords_)
-    if (auto stored = ensure_password(access, user, password, logger); !stored)
-      return stored.error();
+  if (auto checked = check_stored(access); !checked) return checked;
+  const auto changes = access.store_configuration();
+  if (!changes) return changes.error();
+  audit_configured(logger, "set_credential", changes->stored);
+  audit_configured(logger, "delete_credential", changes->deleted);
 
   const auto warn = [&](std::string_view advice) {
     report(logger, LogLevel::warn, "security_warning", {{"advice", advice}});
   };
-  const bool has_users = !access.users().empty();
-  const bool has_acls = !access.acls().empty();
-  if (has_users && listener_.mechanisms.empty())
-    warn("users exist but no login is required; set auth.mechanisms");
-  if (!has_users && !uses_oauth() && !listener_.mechanisms.empty())
+  for (const std::string& user : changes->outdated)
+    warn("another node has stored a different password for '" + user +
+         "', which stays; give all nodes the same one");
+  const bool enforce = access.enforces_acls();
+  const bool needs_login =
+      !listener_.mechanisms.empty() || (!listener_.allow_anonymous && access.requires_login());
+  if (needs_login && !uses_oauth() && access.users().empty())
     warn("a login is required but no user exists; use --admin-password-file");
-  if (has_acls && !enforce) warn("ACLs exist but are not enforced; set auth.acls");
   if (uses_oauth() && !enforce)
-    warn(
-        "ACLs are not enforced, so every accepted token has full access; set auth.super_users and "
-        "auth.acls");
-  if (oauth_.shares_principals())
-    warn("one OAuth issuer can log in as the users of another; give each its own principal_prefix");
-  if (enforce && !has_acls && super_users_.empty())
+    warn("ACLs are not enforced, so every accepted token has full access; set auth.super_users");
+  if (enforce && access.acls().empty() && super_users_.empty())
     warn("every request will be denied; set auth.super_users");
   for (const std::string& advice : auth::unmatchable_acl_warnings(access.acls())) warn(advice);
   if (listener_.insecure) warn("'insecure' is set, so TLS and authentication are not mandatory");

@@ -35,13 +35,15 @@ class SecuritySettings {
   Result<auth::ListenerSecurity> open(stream::Broker& broker,
                                       const std::shared_ptr<Logger>& logger = nullptr) const;
 
-  // Stores the configured passwords, and warns of unsafe settings. The broker must be ready.
+  // Refuses settings that are weaker than what the broker has stored, and then stores the configured
+  // users. The broker must be ready.
   Result<void> initialize(auth::AccessControl& access, Logger& logger) const;
 
  private:
   void declare_users(Settings& settings);
   bool uses_oauth() const noexcept;
   Result<void> check_users(const Settings& settings) const;
+  Result<void> check_stored(const auth::AccessControl& access) const;
 
   auth::ListenerSecurity listener_;
   Tls tls_;

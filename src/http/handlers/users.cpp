@@ -50,7 +50,7 @@ struct NewPassword {
 
 void list_users(Exchange& exchange) {
   const auth::AccessControl& access = authorize_access(exchange, Operation::describe);
-  const bool login_required = !exchange.context().security.mechanisms.empty();
+  const bool login_required = !exchange.context().security.offered_mechanisms().empty();
   respond_from(*exchange.context().worker, exchange, [&access, login_required] {
     Json users = Json::array();
     for (const auth::UserInfo& user : access.users()) {
@@ -70,6 +70,8 @@ void create_user(Exchange& exchange) {
   const InputJson body = parse_input(without_bom(exchange.request.body));
   const Fields fields(body);
   fields.allow_only({"name", "password", "iterations"});
+  require_ok(
+      access_status(exchange.context().security.check_user_creation(exchange.caller.principal)));
   const std::string name = fields.required_text("name");
   const NewPassword password(fields);
   change_access(exchange, [&access, name, password](const auth::Audit& audit) {

@@ -13,7 +13,7 @@ stream::Status acl_status(const Result<void>& result) {
   return result ? stream::Status{} : security_status(result.error(), Code::invalid_request);
 }
 
-// ACLs may be prepared before they are enforced, so that is a success with a message.
+// With auth.acls=false, ACLs are prepared before they are enforced, so that is a success with a message.
 void create_acls(auth::AccessControl& access, const auth::Audit& audit,
                  const std::vector<auth::Acl>& valid, wire::CreateAclsResponse& response) {
   const stream::Status status = acl_status(access.add_acls(valid));

@@ -1,6 +1,7 @@
 // The SASL exchange. A failure closes the connection. A login that expires can be repeated (KIP-368).
 #include <algorithm>
 
+#include "auth/access_outcomes.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -9,6 +10,7 @@ namespace {
 void begin_sasl_session(Call& call, wire::SaslAuthenticateResponse& response, auth::SaslStep step) {
   Session& session = call.session();
   call.context().reporter.logged_in(session.expiry.has_value());
+  auth::note_login(call.service(), session.principal.host, true);
   session.principal = std::move(step.principal);
   if (const auto limit = call.context().options.limits.session_lifetime_max; limit.count() > 0)
     step.lifetime = std::min(step.lifetime.value_or(limit), limit);
@@ -25,7 +27,12 @@ void finish_sasl_step(Call& call, wire::SaslAuthenticateResponse& response, auth
   if (step.status == Status::more) return;
   session.login = Session::Login::done;
   session.exchange = nullptr;
-  if (step.status == Status::success) {
+  if (step.status == Status::success && session.mechanism == auth::Mechanism::oauth_bearer &&
+      call.context().options.security.is_revoked(step.principal)) {
+    step.error =
+        "Authentication failed: the token's user has the name of a user with a password; "
+        "set principal_prefix, or delete that user";
+  } else if (step.status == Status::success) {
     if (!session.expiry || step.principal == session.principal)
       return begin_sasl_session(call, response, std::move(step));
     step.error = "Authentication failed: re-authentication cannot change the user";
@@ -34,6 +41,7 @@ void finish_sasl_step(Call& call, wire::SaslAuthenticateResponse& response, auth
     call.outcome = {.respond = false, .disconnect = std::move(step.error)};
     return;
   }
+  auth::note_login(call.service(), session.principal.host, false);
   reporter.login_failed(session.principal.host, step.error);
   set_status(response, {wire::code::sasl_authentication_failed, std::move(step.error)});
   call.outcome.disconnect.emplace();  // already reported
@@ -46,18 +54,18 @@ void handle(Call& call, wire::SaslHandshakeRequest& request,
   const auth::ListenerSecurity& security = call.context().options.security;
   Session& session = call.session();
   const bool renews = session.login == Session::Login::done && session.expiry && call.version() > 0;
-  if (security.mechanisms.empty() || (session.login != Session::Login::none && !renews)) {
+  const auto mechanisms = security.offered_mechanisms();
+  if (mechanisms.empty() || (session.login != Session::Login::none && !renews)) {
     response.error = wire::code::illegal_sasl_state;
-    call.outcome.disconnect = security.mechanisms.empty()
+    call.outcome.disconnect = mechanisms.empty()
                                   ? "the client uses SASL, but this listener does not"
                                   : "the client sent a second SASL handshake";
     return;
   }
-  for (const auth::Mechanism offered : security.mechanisms)
+  for (const auth::Mechanism offered : mechanisms)
     response.mechanisms.emplace_back(to_text(offered));
   const auto mechanism = auth::parse_mechanism(request.mechanism);
-  if (!mechanism ||
-      std::count(security.mechanisms.begin(), security.mechanisms.end(), *mechanism) == 0) {
+  if (!mechanism || std::ranges::count(mechanisms, *mechanism) == 0) {
     response.error = wire::code::unsupported_sasl_mechanism;
     call.outcome.disconnect = "the client asked for a SASL mechanism that is not enabled";
     return;

@@ -80,7 +80,13 @@ void handle(Call& call, wire::DescribeUserScramCredentialsRequest& request,
 
 void handle(Call& call, wire::AlterUserScramCredentialsRequest& request,
             wire::AlterUserScramCredentialsResponse& response) {
-  if (const stream::Status refused = authorize_security(call, Operation::alter); !refused.ok()) {
+  stream::Status refused = authorize_security(call, Operation::alter);
+  if (refused.ok() && !request.upsertions.empty()) {
+    const auto checked =
+        call.context().options.security.check_user_creation(call.session().principal);
+    if (!checked) refused = security_status(checked.error(), Code::invalid_request);
+  }
+  if (!refused.ok()) {
     std::set<std::string> names;
     for (const auto& deletion : request.deletions) names.insert(deletion.name);
     for (const auto& upsertion : request.upsertions) names.insert(upsertion.name);

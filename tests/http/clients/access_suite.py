@@ -67,6 +67,22 @@ class AccessSuite:
         self.assertEqual(self.audited(name), ["set_credential"] * 4 + ["delete_credential"] * 2)
         self.assertNotIn(name + " secret", self.server.log())
 
+    def test_a_configured_user_is_not_changed(self):
+        for request in [("POST", "/v1/users/admin/password", {"password": "p"}),
+                        ("DELETE", "/v1/users/admin")]:
+            self.assertIn("auth.users", self.refused(*INVALID, *request))
+
+    def test_the_metrics_need_describe_on_every_topic(self):
+        self.add_user("scraper")
+        describe = {"principal": "scraper", "operation": "describe"}
+        self.grant({**describe, "resource": "cluster"})
+        self.everywhere(200, basic("scraper"), "/v1/findings")
+        self.everywhere(403, basic("scraper"), "/metrics")
+        self.grant({**describe, "resource": "topic", "name": "*"})
+        self.everywhere(200, basic("scraper"), "/metrics")
+        self.call("DELETE", "/v1/acls?principal=scraper")
+        self.call("DELETE", "/v1/users/scraper", status=204)
+
     def test_acls(self):
         self.add_user("bob")
         prefix = {"principal": "bob", "operation": "DESCRIBE_CONFIGS", "resource": "topic",

@@ -31,6 +31,8 @@ class Unsecured(GatewayTest):
         self.refused(409, "login_not_needed", "POST", "/v1/session", {"user": "a", "password": "b"})
         self.assertEqual(self.call("GET", "/v1/users"), {"users": [], "login_required": False})
         self.assertEqual(self.call("GET", "/v1/acls"), {"acls": [], "enforced": False})
+        self.assertIn("auth.mechanisms", self.refused(
+            400, "invalid_request", "POST", "/v1/users", {"name": "a", "password": "b"}))
 
 
 if __name__ == "__main__":

@@ -100,7 +100,7 @@ async function startCluster({ size = 3, secured = true, settings = {}, flags = [
   const all = { 'groups.initial_rebalance_delay': 0, 'groups.session_timeout_min': '1s', ...settings };
   if (secured) {
     all['auth.super_users'] = 'admin';
-    for (const user of ['admin', 'permitted', 'denied', 'nobody']) all[`auth.users.${user}`] = password(user);
+    for (const user of ['admin', 'permitted', 'denied']) all[`auth.users.${user}`] = password(user);
   }
   const common = [...flags, ...Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`])];
   const peers = await Promise.all(Array.from({ length: size }, freeAddress));
@@ -113,6 +113,8 @@ async function startCluster({ size = 3, secured = true, settings = {}, flags = [
     return node;
   }));
   if (!secured) return nodes;
+  // A test deletes this one, which a configured user does not allow.
+  await nodes[0].call('POST', 'v1/users', { name: 'nobody', password: password('nobody') });
   for (const [user, operations] of [['permitted', 'all'], ['denied', 'describe']]) {
     nodes[0].varve('acl', 'create', '--principal', user, '--operation', operations,
       '--topic', '*', '--group', '*', '--cluster');

@@ -9,13 +9,16 @@ from jvm import JAVA
 from varve_cluster import Cluster, free_address
 from varve_server import Server, wait_until
 
+# Clients without a login administer users and ACLs.
+OPEN = {"auth.mechanisms": "[]", "auth.acls": "false"}
+
 
 class OneNode(contextlib.ExitStack):
     name, nodes = "node", 1
 
     def __init__(self, settings):
         super().__init__()
-        self.server = Server(settings)
+        self.server = Server({**OPEN, **settings})
         self.server.addresses = {"kafka": free_address()}
         self.bootstrap = self.enter_context(self.server).address
         self.history = ""
@@ -36,7 +39,8 @@ class ThreeNodes(contextlib.ExitStack):
         super().__init__()
         racks = iter("abc")
         self.cluster = self.enter_context(Cluster(
-            self.nodes, settings, lambda node: node.settings.update({"cluster.rack": next(racks)})))
+            self.nodes, {**OPEN, **settings},
+            lambda node: node.settings.update({"cluster.rack": next(racks)})))
         self.bootstrap = self.cluster.bootstrap
         self.turns = itertools.cycle(self.cluster.nodes)
         for node in self.cluster.nodes:

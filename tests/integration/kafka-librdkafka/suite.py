@@ -33,7 +33,7 @@ PROFILES = {
     "default": {},
     "noautocreate": {"topics.auto_create": "false"},
     "sasl": {"auth.users.user": "secret"},
-    "acls": {},  # see allow_everything
+    "acls": {"auth.acls": "false"},  # see allow_everything
     "reauth": {"auth.users.user": "secret", "kafka.session_lifetime_max": "10s"},
     "racks": {},  # see start_broker
 }

@@ -166,11 +166,12 @@ class OAuth(unittest.TestCase):
         other, down = self.enterContext(Issuer()), self.enterContext(Issuer())
         down.fault = (503, "")
         self.serve({"auth.super_users": "b:alice", "auth.oauth.issuers.b.principal_prefix": "b:",
+                    "auth.oauth.issuers.c.share_principals": "true",
                     **{key.replace("oauth", "oauth.issuers." + name): value
                        for name, one in [("b", other), ("c", down)]
                        for key, value in one.settings.items()}})
-        self.await_event("principal_prefix")
         for token, outcome in [(down.token(), "closed"), (other.token(sub=None), "user name"),
+                               (self.issuer.token(sub="b:alice"), "another issuer"),
                                (other.token(iss=self.issuer.url), "signature"),
                                (other.token(iss="unknown"), "issuers")]:
             self.assertIn(outcome, self.log_in(token))
@@ -178,6 +179,21 @@ class OAuth(unittest.TestCase):
                                    (other, [])]:
             errors = send(make_producer(self.server.address, **self.client()), "t", [b"a"])
             self.assertEqual([error.code() for error in errors], codes)
+        self.server.stop()
+        del self.server.settings["auth.oauth.issuers.c.share_principals"]
+        self.assertRaisesRegex(RuntimeError, "principal_prefix", self.server.start)
+
+    def test_a_token_cannot_become_a_stored_user(self):
+        self.serve({"auth.admin_password": "secret"})
+        self.assertIn("user with a password", self.log_in(self.issuer.token(sub="admin")))
+        link = self.link()
+        self.assertEqual(link.log_in(bearer(self.issuer.token())), "ok")
+        password = Path(self.enterContext(tempfile.TemporaryDirectory())) / "password"
+        password.write_text("secret")
+        varve("user", "create", "alice", "--new-password-file", password, "--user", "admin",
+              "--password-file", password, "--broker", self.server.address)
+        self.assertFalse(link.is_served())
+        self.assertIn("user with a password", self.log_in(self.issuer.token()))
 
     def test_a_key_set_behind_a_rotating_token(self):
         file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "token"
@@ -297,11 +313,11 @@ class OAuth(unittest.TestCase):
         wait_until(lambda: gets_session(second), "the session's release")
 
     def test_a_renewal_keeps_its_user_and_mechanism(self):
-        self.serve({"kafka.session_lifetime_max": "5m", "auth.users.alice": "secret"})
-        token, password = (bearer(self.issuer.token()),), ("\0alice\0secret", b"PLAIN")
+        self.serve({"kafka.session_lifetime_max": "5m", "auth.users.ann": "secret"})
+        token, password = (bearer(self.issuer.token()),), ("\0ann\0secret", b"PLAIN")
         for first, second, outcome in [
                 (password, password, "ok"), (token, password, "handshake error 34"),
-                (password, ("\0alice\0wrong", b"PLAIN"), "invalid user name or password"),
+                (password, ("\0ann\0wrong", b"PLAIN"), "invalid user name or password"),
                 (token, (bearer(self.issuer.token(sub="bob")),), "cannot change the user")]:
             link = self.link()
             self.assertEqual((link.log_in(*first), link.lifetime_ms), ("ok", 300_000))
