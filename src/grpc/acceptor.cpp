@@ -1,9 +1,11 @@
 #include "grpc/acceptor.hpp"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <asio/ip/host_name.hpp>
+#include <deque>
 #include <map>
 #include <utility>
 
@@ -33,6 +35,13 @@ struct Acceptor::Impl {
     std::shared_ptr<void> counted{};
   };
 
+  // gRPC does not close a connection on request, so `socket` is a duplicate to shut it down with.
+  struct Surplus {
+    Tcp::socket socket;
+    std::string peer{};
+    SteadyClock::time_point until{};
+  };
+
   explicit Impl(Context& shared) : context(shared) {}
 
   void accept() {
@@ -52,18 +61,43 @@ struct Acceptor::Impl {
     if (error) return;
     auto counted = context.service->direct().count_connection();
     if (exceeded_limit(peer.address()) != nullptr) forget_closed();
-    if (const char* const limit = exceeded_limit(peer.address())) {
-      context.service->direct().note_refused_connection(limit, exceeded_total() == nullptr);
-      const std::string from = net::to_text(peer);
-      return context.report(LogLevel::warn, "grpc_connection_refused",
-                            {{"peer", from}, {"reason", limit}});
-    }
     net::isolate(socket);
     socket.set_option(Tcp::no_delay(true), error);
     socket.native_non_blocking(true);
-    connections[socket.native_handle()] = {file_id(socket.native_handle()), peer.address(),
-                                           std::move(counted)};
+    if (const char* const limit = exceeded_limit(peer.address())) {
+      if (!admit_surplus(socket, peer, {limit, exceeded_total() == nullptr})) return;
+    } else {
+      context.set_surplus(name_of(peer), std::nullopt);
+      connections[socket.native_handle()] = {file_id(socket.native_handle()), peer.address(),
+                                             std::move(counted)};
+    }
     adopt(acceptor.native_handle(), socket.release());
+  }
+
+  // As a call names its peer: an IPv4 client of an IPv6 socket has its plain address.
+  static std::string name_of(const Tcp::endpoint& peer) {
+    asio::ip::address host = peer.address();
+    if (host.is_v6() && host.to_v6().is_v4_mapped())
+      host = asio::ip::make_address_v4(asio::ip::v4_mapped, host.to_v6());
+    return host.to_string() + ":" + std::to_string(peer.port());
+  }
+
+  bool admit_surplus(Tcp::socket& socket, const Tcp::endpoint& peer, Refusal refusal) {
+    constexpr std::chrono::seconds lifetime{5};
+    if (surplus.size() >= net::surplus_connections_max) close_oldest_surplus();
+    const int copy = ::fcntl(socket.native_handle(), F_DUPFD_CLOEXEC, 3);
+    if (copy < 0) return false;
+    surplus.push_back(
+        {Tcp::socket(io, peer.protocol(), copy), name_of(peer), SteadyClock::now() + lifetime});
+    context.set_surplus(surplus.back().peer, refusal);
+    return true;
+  }
+
+  void close_oldest_surplus() {
+    asio::error_code ignored;
+    surplus.front().socket.shutdown(Tcp::socket::shutdown_both, ignored);
+    context.set_surplus(surplus.front().peer, std::nullopt);
+    surplus.pop_front();
   }
 
   const char* exceeded_total() const {
@@ -98,6 +132,7 @@ struct Acceptor::Impl {
     });
     if (!accepting) accept();
     forget_closed();  // other listeners may need their descriptors
+    while (!surplus.empty() && surplus.front().until <= SteadyClock::now()) close_oldest_surplus();
     tick();
   }
 
@@ -115,6 +150,7 @@ struct Acceptor::Impl {
   Tcp::acceptor acceptor{io};
   asio::steady_timer timer{io};
   std::map<int, Connection> connections;  // by descriptor; some may be closed
+  std::deque<Surplus> surplus;            // the oldest first
   bool accepting = false;
   Adopt adopt;
   std::function<void()> tick;
@@ -158,6 +194,7 @@ void Acceptor::stop() noexcept {
   impl_->thread = nullptr;
   asio::error_code ignored;
   impl_->acceptor.close(ignored);
+  impl_->surplus.clear();
 }
 
 }  // namespace varve::inline v0::grpc

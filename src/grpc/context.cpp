@@ -2,14 +2,24 @@
 
 #include <utility>
 
+#include "auth/listener_lock.hpp"
 #include "net/log_event.hpp"
 #include "net/tls_context.hpp"
 #include "varve/detail/base/thread_role.hpp"
 
 namespace varve::inline v0::grpc {
+namespace {
+
+ServerOptions with_bound_security(const std::shared_ptr<stream::Service>& service,
+                                  ServerOptions options) {
+  options.security = auth::bound_to(service, std::move(options.security));
+  return options;
+}
+
+}  // namespace
 
 Context::Context(std::shared_ptr<stream::Service> broker, ServerOptions settings)
-    : service(std::move(broker)), options(std::move(settings)) {}
+    : service(std::move(broker)), options(with_bound_security(service, std::move(settings))) {}
 
 bool Context::add(const CallPtr& call) {
   const std::lock_guard lock(mutex_);
@@ -28,6 +38,26 @@ std::vector<CallPtr> Context::calls() const {
   all.reserve(calls_.size());
   for (const auto& entry : calls_) all.push_back(entry.second);
   return all;
+}
+
+void Context::set_surplus(const std::string& peer, std::optional<Refusal> why) {
+  const std::lock_guard lock(mutex_);
+  if (why) {
+    surplus_[peer] = *why;
+  } else {
+    surplus_.erase(peer);
+  }
+}
+
+const char* Context::refuse_if_surplus(const std::string& peer) {
+  std::unique_lock lock(mutex_);
+  const auto found = surplus_.find(peer);
+  if (found == surplus_.end()) return nullptr;
+  const Refusal refusal = found->second;
+  lock.unlock();
+  service->direct().note_refused_connection(refusal.why, refusal.is_of_host);
+  report(LogLevel::warn, "grpc_connection_refused", {{"peer", peer}, {"reason", refusal.why}});
+  return refusal.why;
 }
 
 std::optional<CertificateIdentity> Context::identify(const std::string& certificate) {

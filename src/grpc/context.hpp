@@ -15,6 +15,7 @@
 
 #include "gateway/caller.hpp"
 #include "net/rate_limit.hpp"
+#include "net/shared_descriptors.hpp"
 #include "stream/api/service.hpp"
 #include "varve/grpc/server.hpp"
 
@@ -22,6 +23,7 @@ namespace varve::inline v0::grpc {
 
 class Call;
 using CallPtr = std::shared_ptr<Call>;
+using net::Refusal;
 using net::SteadyClock;
 
 class Context {
@@ -32,6 +34,11 @@ class Context {
   bool add(const CallPtr& call);
   void remove(const Call& call);
   std::vector<CallPtr> calls() const;
+
+  // A surplus connection is beyond a limit, and only reaches the health service. `peer` is HOST:PORT.
+  void set_surplus(const std::string& peer, std::optional<Refusal> why);
+  // Reports the refusal of such a connection and returns its reason. Null for any other.
+  const char* refuse_if_surplus(const std::string& peer);
 
   // The names in a verified certificate in PEM format. Parsing is slow, so they are cached.
   std::optional<CertificateIdentity> identify(const std::string& certificate);
@@ -53,6 +60,7 @@ class Context {
   mutable std::mutex mutex_;
   std::map<const Call*, CallPtr> calls_;
   std::map<std::string, CertificateIdentity> identities_;
+  std::map<std::string, Refusal> surplus_;
   net::RateLimit reports_{20};
 };
 

@@ -11,6 +11,7 @@
 
 #include "grpc/handlers.hpp"
 #include "grpc/wire.hpp"
+#include "net/address.hpp"
 #include "net/log_event.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/thread_role.hpp"
@@ -42,12 +43,13 @@ constexpr std::array<std::string_view, 17> error_names{
     "ABORTED",   "OUT_OF_RANGE",   "UNIMPLEMENTED",     "INTERNAL",           "UNAVAILABLE",
     "DATA_LOSS", "UNAUTHENTICATED"};
 
-// The IP address in "ipv4:127.0.0.1:5000" or "ipv6:%5B::1%5D:5000".
-std::string host_of_peer(std::string_view peer) {
+// Splits "ipv4:127.0.0.1:5000" or "ipv6:%5B::1%5D:5000".
+net::HostPort parse_peer(std::string_view peer) {
   peer.remove_prefix(peer.find(':') + 1);
-  peer = peer.substr(0, peer.rfind(':'));
-  const std::size_t bracket = peer.starts_with("%5B") ? 3 : peer.starts_with('[') ? 1 : 0;
-  return std::string(peer.substr(bracket, peer.size() - 2 * bracket));
+  const std::string_view host = peer.substr(0, peer.rfind(':'));
+  const std::size_t bracket = host.starts_with("%5B") ? 3 : host.starts_with('[') ? 1 : 0;
+  return {std::string(host.substr(bracket, host.size() - 2 * bracket)),
+          std::string(peer.substr(peer.rfind(':') + 1))};
 }
 
 // Every call starts and finishes here. On the wire, all four kinds of RPC are two streams of
@@ -60,8 +62,10 @@ class Reactor final : public Call,
 
   void start(bool admitted) {
     step([&] {
-      caller.principal =
-          context.options.security.identify(host_of_peer(rpc_->peer()), certificate());
+      const net::HostPort peer = parse_peer(rpc_->peer());
+      caller.principal = context.options.security.identify(peer.host, certificate());
+      if (const char* const why = context.refuse_if_surplus(peer.host + ":" + peer.port))
+        throw Failure{GRPC_STATUS_UNAVAILABLE, "", fmt::format("{}; retry later", why)};
       if (!admitted)
         throw Failure{GRPC_STATUS_RESOURCE_EXHAUSTED, "",
                       fmt::format("the limit is {} calls in progress; retry later",

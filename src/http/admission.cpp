@@ -113,11 +113,13 @@ void log_in_with_basic(Exchange& exchange) {
 
 }  // namespace
 
-void begin_request(Exchange& exchange) {
+void begin_request(Exchange& exchange, const std::function<void()>& refuse) {
+  if (refuse) exchange.request.keep_alive = false;
   reduce_absolute_target(exchange.request);
   const bool preflight = exchange.request.method == "OPTIONS";
   const Route* const route = preflight ? nullptr : &match_route(exchange);
   if (route != nullptr && route->is_probe) return exchange.admit();
+  if (refuse) refuse();
   check_certificate(exchange);
   exchange.topic_name = find_value(exchange.variables, "topic").value_or("");
   exchange.traceparent = exchange.request.header("traceparent").value_or("");

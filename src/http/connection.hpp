@@ -26,6 +26,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   bool is_open() const noexcept { return socket_->is_open(); }
 
+  // Set for a connection beyond a limit, which may only send one probe. Throws a Failure.
+  std::function<void()> refuse;
+
  protected:
   // Continues after input has arrived or all output has been sent.
   virtual void advance() = 0;

@@ -3,6 +3,8 @@
 #include <asio/post.hpp>
 #include <utility>
 
+#include "auth/listener_lock.hpp"
+#include "http/failure.hpp"
 #include "net/address.hpp"
 #include "stream/base/memory_shares.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -13,11 +15,13 @@ namespace {
 
 constexpr std::chrono::seconds drain_timeout{5};
 
-net::ListenerOptions listener_options(const Limits& limits, stream::Service& service) {
+net::ListenerOptions listener_options(const Context& context) {
+  const Limits& limits = context.limits;
   return {.connections_max = limits.connections_max,
           .connections_per_host_max = limits.connections_per_host_max,
           .stream = {limits.login_timeout, limits.transfer_timeout},
-          .descriptors = net::SharedDescriptors::of(service)};
+          .descriptors = net::SharedDescriptors::of(*context.service),
+          .answers_probes = context.listener == "http"};
 }
 
 }  // namespace
@@ -39,12 +43,12 @@ Gateway::Gateway(Context settings, Connect connect)
     : context_(std::move(settings)),
       connect_(std::move(connect)),
       listener_(
-          io_, listener_options(context_.limits, *context_.service),
-          [this](const auto& socket) { accept(socket); },
+          io_, listener_options(context_), [this](const auto& socket) { accept(socket); },
           [this](const std::string& peer, const std::string& why) {
             context_.report(LogLevel::warn, "http_connection_refused",
                             {{"listener", context_.listener}, {"peer", peer}, {"reason", why}});
           }) {
+  context_.security = auth::bound_to(context_.service, std::move(context_.security));
   if (!context_.logger) context_.logger = context_.service->options().logger;
   context_.mailbox =
       std::make_shared<net::Mailbox>([this] { asio::post(io_, [this] { run_mail(); }); });
@@ -121,6 +125,11 @@ void Gateway::run_mail() {
 void Gateway::accept(const std::shared_ptr<net::Stream>& socket) {
   if (context_.stopping) return socket->close("");
   const std::shared_ptr<Connection> connection = connect_(context_, socket);
+  if (const auto refusal = listener_.refusal_of(*socket))
+    connection->refuse = [this, &stream = *socket, why = *refusal] {
+      listener_.report(stream, why);
+      throw Failure(503, "busy", std::string(why.why) + "; retry later");
+    };
   connections_.push_back(connection);
   connection->start();
 }

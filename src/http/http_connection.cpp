@@ -74,7 +74,7 @@ void HttpConnection::read_head() {
   socket_->clear_deadline();
   exchange_->request = parser_->head();
   state_ = State::admission;
-  begin_request(*exchange_);
+  begin_request(*exchange_, refuse);
 }
 
 void HttpConnection::begin_body() {

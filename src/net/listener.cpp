@@ -86,10 +86,14 @@ void Listener::accept() {
         const auto stream = std::make_shared<Stream>(std::move(socket), tls_().get(), own);
         const asio::ip::address host = stream->remote_endpoint().address();
         std::erase_if(connections_, [](const Entry& entry) { return entry.stream.expired(); });
-        if (!within_host_limit(*stream)) return accept();
-        if (!within_total_limits(*stream)) return accept_later(accepting);
+        const std::optional<Refusal> refusal = exceeded_limit(*stream);
+        if (refusal && !options_.answers_probes) {
+          report(*stream, *refusal);
+          return refusal->is_of_host ? accept() : accept_later(accepting);
+        }
         accept();
-        connections_.push_back({stream, host});
+        if (refusal) make_surplus_room();
+        connections_.push_back({stream, host, false, refusal});
         waiting_.push_back(stream);
         start_handshakes();
       });
@@ -102,37 +106,37 @@ void Listener::accept_later(const std::shared_ptr<int>& accepting) {
   });
 }
 
-bool Listener::within_host_limit(const Stream& newcomer) {
+std::optional<Refusal> Listener::exceeded_limit(const Stream& newcomer) {
   const auto same_host = [host = newcomer.remote_endpoint().address()](const Entry& entry) {
     return entry.host == host;
   };
-  return make_room(options_.connections_per_host_max, same_host, newcomer,
-                   "there are too many connections from this host", /*is_of_host=*/true);
-}
-
-bool Listener::within_total_limits(const Stream& newcomer) {
   const auto untrusted = [](const Entry& entry) {
     const auto stream = entry.stream.lock();
     return stream && stream->trust_level() == Trust::none;
   };
   const auto any = [](const Entry&) { return true; };
-  if (options_.descriptors.is_overdrawn && options_.descriptors.is_overdrawn() &&
-      !make_room(SharedDescriptors::connections_min, any, newcomer, SharedDescriptors::refusal))
-    return false;
-  return make_room(options_.connections_max, any, newcomer, "there are too many connections") &&
-         make_room(options_.untrusted_max, untrusted, newcomer,
-                   "there are too many unauthenticated connections");
+  auto refusal = make_room(options_.connections_per_host_max, same_host,
+                           {"there are too many connections from this host", /*is_of_host=*/true});
+  if (!refusal && options_.descriptors.is_overdrawn && options_.descriptors.is_overdrawn())
+    refusal = make_room(SharedDescriptors::connections_min, any, {SharedDescriptors::refusal});
+  if (!refusal)
+    refusal = make_room(options_.connections_max, any, {"there are too many connections"});
+  if (!refusal)
+    refusal = make_room(options_.untrusted_max, untrusted,
+                        {"there are too many unauthenticated connections"});
+  return refusal;
 }
 
-// Returns whether the newcomer may stay. Unauthenticated peers must not keep out the others.
-bool Listener::make_room(std::size_t limit, const std::function<bool(const Entry&)>& counts,
-                         const Stream& newcomer, const char* why, bool is_of_host) {
-  if (limit == 0 || connections_.size() < limit) return true;
+// Unauthenticated peers must not keep out the others.
+std::optional<Refusal> Listener::make_room(std::size_t limit,
+                                           const std::function<bool(const Entry&)>& counts,
+                                           Refusal refusal) {
+  if (limit == 0 || connections_.size() < limit) return std::nullopt;
   std::size_t count = 0;
   std::shared_ptr<Stream> victim;
   std::pair<Trust, bool> victim_rank{Trust::full, false};
   for (const Entry& entry : connections_) {
-    if (!counts(entry)) continue;
+    if (entry.surplus || !counts(entry)) continue;
     const auto stream = entry.stream.lock();
     if (!stream || !stream->is_open()) continue;
     ++count;
@@ -142,15 +146,38 @@ bool Listener::make_room(std::size_t limit, const std::function<bool(const Entry
     victim = stream;
     victim_rank = rank;
   }
-  if (count < limit) return true;
-  refused_((victim ? *victim : newcomer).remote(), why);
+  if (count < limit) return std::nullopt;
   if (!victim) {
-    if (const auto& note = options_.descriptors.note_refusal) note(why, is_of_host);
-    return false;
+    return refusal;
   }
+  refused_(victim->remote(), refusal.why);
   std::erase(waiting_, victim);
   victim->close("");
-  return true;
+  return std::nullopt;
+}
+
+void Listener::make_surplus_room() {
+  std::vector<std::pair<std::shared_ptr<Stream>, Refusal>> open;
+  for (const Entry& entry : connections_)
+    if (const auto stream = entry.stream.lock(); entry.surplus && stream && stream->is_open())
+      open.emplace_back(stream, *entry.surplus);
+  if (open.size() < surplus_connections_max) return;
+  const auto& [oldest, refusal] = open.front();
+  report(*oldest, refusal);
+  std::erase(waiting_, oldest);
+  oldest->close("");
+}
+
+std::optional<Refusal> Listener::refusal_of(const Stream& stream) const {
+  const auto entry =
+      std::find_if(connections_.rbegin(), connections_.rend(),
+                   [&](const Entry& one) { return one.stream.lock().get() == &stream; });
+  return entry == connections_.rend() ? std::nullopt : entry->surplus;
+}
+
+void Listener::report(const Stream& refused, Refusal refusal) const {
+  refused_(refused.remote(), refusal.why);
+  if (const auto& note = options_.descriptors.note_refusal) note(refusal.why, refusal.is_of_host);
 }
 
 // The newest connection goes first: its peer is the most likely to be still waiting.

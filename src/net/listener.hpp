@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,8 @@ struct ListenerOptions {
   std::chrono::microseconds handshake_interval{1'000};
   StreamOptions stream{};
   SharedDescriptors descriptors{};
+  // Accepts a connection that it would refuse as a surplus one; see Listener::refusal_of().
+  bool answers_probes = false;
 };
 
 // Resolves the HOST:PORT to listen on; the port may be 0. `what` names the setting in errors.
@@ -56,6 +59,10 @@ class Listener {
   // The bound address, with the port that the system chose for port 0.
   const asio::ip::tcp::endpoint& endpoint() const noexcept { return endpoint_; }
 
+  // Set for a surplus connection. Answer one probe on it, or call report() and refuse its request.
+  std::optional<Refusal> refusal_of(const Stream& stream) const;
+  void report(const Stream& refused, Refusal refusal) const;
+
   // Restarts operations that Asio dropped when memory ran out. Call it periodically, or after
   // io_context::run() has thrown.
   void resume();
@@ -68,15 +75,18 @@ class Listener {
   struct Entry {
     std::weak_ptr<Stream> stream{};
     asio::ip::address host{};
-    bool started = false;  // its handshake
+    bool started = false;              // its handshake
+    std::optional<Refusal> surplus{};  // then it counts towards no limit
   };
 
   void accept();
   void accept_later(const std::shared_ptr<int>& accepting);
-  bool within_host_limit(const Stream& newcomer);
-  bool within_total_limits(const Stream& newcomer);
-  bool make_room(std::size_t limit, const std::function<bool(const Entry&)>& counts,
-                 const Stream& newcomer, const char* why, bool is_of_host = false);
+  // These return nothing if the newcomer has room.
+  std::optional<Refusal> exceeded_limit(const Stream& newcomer);
+  std::optional<Refusal> make_room(std::size_t limit,
+                                   const std::function<bool(const Entry&)>& counts,
+                                   Refusal refusal);
+  void make_surplus_room();
   void start_handshakes();
   void start_handshake(const std::shared_ptr<Stream>& stream);
 

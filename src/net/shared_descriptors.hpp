@@ -8,6 +8,16 @@
 
 namespace varve::inline v0::net {
 
+// The limit that leaves no room for a connection.
+struct Refusal {
+  const char* why = nullptr;  // static
+  bool is_of_host = false;
+};
+
+// A listener that answers health probes keeps this many connections beyond its limits for them.
+// The newest displaces the oldest.
+inline constexpr std::size_t surplus_connections_max = 8;
+
 struct SharedDescriptors {
   // Each listener may always have these, so a leak at one does not fail health probes at another.
   static constexpr std::size_t connections_min = 8;

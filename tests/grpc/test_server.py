@@ -209,6 +209,8 @@ class Limits(GrpcTest):
             first.ListTopics()
             self.assert_status("UNAVAILABLE", None, self.connect(server).ListTopics)
             wait_until(lambda: server.events("grpc_connection_refused"), "the event")
+            check = self.connect(server).channel.unary_unary("/grpc.health.v1.Health/Check")
+            self.assertEqual(check(b"", timeout=TIMEOUT), b"\x08\x01")  # SERVING
         wait_until(lambda: succeeds(self.connect(server).ListTopics), "room for a connection")
 
     def test_rate(self):

@@ -108,8 +108,11 @@ class BadInput(GatewayTest):
         self.serve({"http.connections_max": 2})
         self.create("t")
         events = self.tail("t/events")
-        with self.assertRaises(ConnectionError):
-            self.call("GET", "/healthz")
+        self.assertIn("too many connections", self.refused(503, "busy", "GET", "/v1/topics"))
+        for _ in range(20):
+            self.connect()  # sends nothing
+        self.call("GET", "/healthz")
+        self.call("GET", "/readyz")
         self.talk({"action": "write", "topic": "t", "message": "still served"})
         self.assertEqual(events.values(1), ["still served"])
 
