@@ -270,7 +270,7 @@ class Changes(GatewayTest):
         preview = ("POST", self.group + "/reset/preview")
         needs("DESCRIBE", "GROUP", *preview, {"to": "latest"}, then=200)
         self.refused(403, "access_denied", *preview, {"to": "latest", "topic": "hidden"})
-        self.assertEqual([one["lag"] for one in self.call(*consumers)["groups"]], [6])
+        self.assertEqual([one["lag"] for one in self.call(*consumers)["groups"]], [8])
         plan = self.preview("latest")
         self.assertEqual({one["topic"] for one in plan["offsets"]}, {self.name})
         needs("READ", "GROUP", "POST", self.group + "/reset", {}, then=400)
