@@ -169,6 +169,7 @@ Result<void> ClusterNode::open_tiering() {
     const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
     catalog_.submit(command::AlterConfig{std::move(topic), {change}}, std::move(done));
   };
+  ports.cluster = [this] { return views().cluster(); };
   ports.is_member = context_.volume->open(metadata_folder, false).has_value();
   VARVE_TRY_ASSIGN(partition_ports_.tiering,
                    stream::open_cluster_tiering(context_, std::move(ports)));

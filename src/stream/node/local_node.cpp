@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "stream/base/anchored_volume.hpp"
 #include "stream/base/missing_folder.hpp"
 #include "stream/coordinator/coordinator_shard.hpp"
 #include "stream/node/disk_keeper.hpp"
@@ -59,11 +60,14 @@ class LocalNode final : public BrokerNode {
                        " belongs to a node of a cluster; start it with its cluster "
                        "address (--cluster, or cluster::open_broker)");
     }
+    VARVE_TRY(AnchoredVolume::check_start(*context_.volume, "_metadata"));
     // These are created after the metadata, so the directory is not a new one.
     for (const char* folder : {"_groups", "_transactions", "_producers", "_reserve"})
       if (context_.volume->open(folder, false))
         VARVE_TRY(require_folder(*context_.volume, "_metadata"));
     VARVE_TRY(metadata_.open(true));  // its lock is the broker's
+    context_.volume = std::make_shared<AnchoredVolume>(context_.volume, "_metadata",
+                                                       AnchoredVolume::NextStart::refused);
     context_.stamp.open(*context_.volume);
     VARVE_TRY(group_table_.open(false));
     VARVE_TRY(transaction_table_.open(false));

@@ -1,5 +1,8 @@
 // Opening, reconfiguring and closing a partition. All of it runs on the partition's strand.
+#include <algorithm>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "stream/base/missing_folder.hpp"
 #include "stream/partition/local_partition.hpp"
@@ -78,8 +81,16 @@ Result<void> LocalPartition::open_log(bool create) {
     });
   });
   options.create = create;
+  if (state().end() > 0) VARVE_TRY(require_folder(*context().volume, state().folder()));
   if (ports().tiering) VARVE_TRY(ports().tiering->replace_lost_log(state().folder()));
   VARVE_TRY_ASSIGN(auto log, open_files(std::move(options)));
+  if (const std::int64_t end = log ? log->end_offset() : 0; end < durable_end_) {
+    if (log) (void)close_files(*log);
+    return Error(varve::Errc::corrupt,
+                 fmt::format("{} ends at offset {}, but the offsets below {} were durable; restore "
+                             "it, or restart the broker to continue without those records",
+                             state().folder(), end, durable_end_));
+  }
   state().replace_log(std::move(log));
   flusher().log_replaced(flushes_);
   // An empty snapshot lets load() notice if the new folder disappears. After a failure, the next
@@ -87,6 +98,11 @@ Result<void> LocalPartition::open_log(bool create) {
   if (create && state().end() == 0)
     (void)store_producer_snapshot(*context().volume, state().folder(), ProducerState().encode(0));
   return create ? apply_policies() : Result<void>();
+}
+
+Result<void> LocalPartition::close_log(PartitionLog& log) {
+  durable_end_ = std::max(durable_end_, as_number(log.core().durable_offset()));
+  return close_files(log);
 }
 
 // A transaction that no coordinator knows would block read-committed consumers forever. That takes
@@ -128,7 +144,7 @@ Status LocalPartition::reconfigure(bool reopens) {
 
 // Readers see the closed log meanwhile, and find no new batches in it.
 Result<void> LocalPartition::reopen() {
-  VARVE_TRY(close_files(*state().log()));
+  VARVE_TRY(close_log(*state().log()));
   state().publish(*state().log());
   VARVE_TRY(open_log(true));
   state().wake_watchers();
@@ -161,7 +177,7 @@ Result<void> LocalPartition::shut_down(const Status& reason) {
   // Backups end here, and release 0.3 does not know the pin that stores this deletion.
   if (log && is_closed() && state().deleted_below() > log->start_offset())
     (void)log->core().truncate_prefix(as_offset(state().deleted_below()));
-  auto closed = log ? close_files(*log) : Result<void>();
+  auto closed = log ? close_log(*log) : Result<void>();
   if (log && closed) state().publish(*log);
   state().set_status(reason);
   state().replace_log(nullptr);
