@@ -123,7 +123,7 @@ int replication_factor(const rd_kafka_metadata_topic_t& topic) {
   return least;
 }
 
-// A single node accepts any number of replicas, and the default shrinks to fit a small cluster.
+// The default shrinks to fit a small cluster, and kafka.replication_factor_max can accept more.
 void report_missing_copies(const Client& client, const TopicRequest& request, Report& report) {
   // Scripts that accept the default rely on one line of output, and no warning.
   if (!request.replicas && !is_terminal(STDERR_FILENO)) return;

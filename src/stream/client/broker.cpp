@@ -101,11 +101,10 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
     return status.result();
   };
   const std::uint32_t replicas = topic ? describe_replication(*service_, *topic).replicas : 1;
-  if (topic && service_->catalog().cluster() && options.replicas != 0 &&
-      options.replicas != replicas) {
+  if (topic && options.replicas != 0 && options.replicas != replicas) {
     return Error(Errc::invalid_replication_factor,
                  "the topic has " + std::to_string(replicas) +
-                     " replicas; reassign its partitions to change that");
+                     " replicas; in a cluster, reassign its partitions to change that");
   }
   VARVE_TRY_ASSIGN(const TopicConfig config, config_for(options, replicas));
   VARVE_TRY(grow(true));
