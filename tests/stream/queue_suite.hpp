@@ -70,8 +70,10 @@ inline void check_queue_holds(ServiceCalls& rig, const std::function<Broker&()>&
     for (std::uint64_t offset = 0; offset < 40; ++offset) {
       const Location job = worker.next(patience).value().value().location();
       REQUIRE(job.offset.value == offset);
-      REQUIRE(offset == 20 ? worker.release_after(job, 1h)
-                           : worker.acknowledge(job, Disposition::reject));
+      if (offset == 20)
+        worker.release_after(job, 1h).value();
+      else
+        worker.acknowledge(job, Disposition::reject).value();
     }
     REQUIRE(comes_true([&] {
       return !worker.next(0ms).value() &&
