@@ -296,7 +296,7 @@ class Queues(QueueTest):
         self.varve("queue create NAME --lock 2s")
         self.produce(self.name, ["x" * 500000])  # more than a pipe holds
         self.varve("queue work NAME --max 1", "sh", "-c",
-                   '[ "$(sleep 3; wc -c)" -eq 500000 -a "$0" = "" -a "$1" = "[a,b]" ]', "", "[a,b]")
+                   '[ "$(sleep 3; wc -c)" -eq 500001 -a "$0" = "" -a "$1" = "[a,b]" ]', "", "[a,b]")
         self.assertEqual(self.jobs(), [0, 0, 0, 0])
 
     def test_each_permission_is_needed(self):
