@@ -73,6 +73,31 @@ TEST_CASE("clients: errors of records reach the caller") {
   CHECK(code_of(producer.flush()) == Errc::none);
 }
 
+TEST_CASE("clients: alter_topic changes only what it names") {
+  Rig rig([](BrokerOptions& options) { options.topic_defaults["retention.ms"] = "86400000"; });
+  Broker& broker = *rig.broker;
+  const auto config = [&] { return broker.topics().value().at(0).config; };
+  const auto policy_after = [&](const TopicOptions& first, const TopicOptions& change) {
+    (void)broker.remove_topic("t");
+    broker.create_topic("t", first).value();
+    broker.alter_topic("t", change).value();
+    return config().at("cleanup.policy");
+  };
+  const TopicOptions compacted{.compaction = Compaction{.delete_retention = 720h}};
+  const TopicOptions compact{.compaction = Compaction()};
+  CHECK(policy_after({}, compact) == "compact");
+  CHECK(policy_after({.retention = {.age = 1h}}, compact) == "compact,delete");
+  CHECK(policy_after(compacted, {.retention = {.age = 1h}, .compaction = Compaction()}) ==
+        "compact,delete");
+  CHECK(policy_after(compacted, {.partitions = 2}) == "compact");
+
+  TopicConfig expected = config();
+  broker.alter_topic("t", {.compaction = Compaction{.min_lag = 1s}}).value();
+  CHECK(code_of(broker.alter_topic("t", {.retention = {.age = 1h}})) == Errc::invalid_config);
+  expected["min.compaction.lag.ms"] = "1000";
+  CHECK(config() == expected);
+}
+
 TEST_CASE("clients: a consumer follows new partitions and a topic that is created again") {
   Rig rig;
   Consumer consumer = rig.broker->consumer({"t"}, {.group = GENERATE("", "g")}).value();

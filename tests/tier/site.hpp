@@ -105,8 +105,15 @@ class Site {
     broker().create_topic("t", {.config = std::move(config)}).value();
     if (!is_single()) move_to(replicas);
   }
+  // Replaces all settings, as Kafka's AlterConfigs does.
   void alter(stream::TopicConfig config) {
-    broker().alter_topic("t", {.config = std::move(config)}).value();
+    stream::AlterConfigRequest request{.topic = "t", .replace = true};
+    for (auto& [key, value] : config)
+      request.changes.push_back({key, stream::ConfigOp::set, std::move(value)});
+    const auto status = stream::wait_for<stream::Status>([&](auto done) {
+      broker().service()->catalog().alter_config(std::move(request), std::move(done));
+    });
+    status.result().value();
   }
 
   void move_to(const cluster::Ids& replicas) {

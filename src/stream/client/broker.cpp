@@ -13,6 +13,8 @@
 #include "stream/node/local_node.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
+#include "stream/topic/cleanup_policy.hpp"
+#include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -26,6 +28,31 @@ std::int32_t partition_count_of(const TopicOptions& options) {
 
 Offset public_offset(std::int64_t offset) {
   return {static_cast<std::uint64_t>(std::max<std::int64_t>(offset, 0))};
+}
+
+// Fits `config`, which would create a topic with `options`, to a topic that has settings already.
+Result<void> keep_unnamed_settings(TopicConfig& config, const TopicOptions& options,
+                                   const Catalog& catalog, const TopicMetadata& topic) {
+  // A field of Compaction that has its default names nothing.
+  if (options.compaction)
+    for (const auto& [key, value] : to_config({.compaction = Compaction()}))
+      if (key != "cleanup.policy" && topic.config.contains(key) && config[key] == value &&
+          !options.config.contains(key))
+        config.erase(key);
+  if (options.config.contains("cleanup.policy")) return {};
+  const std::vector<ConfigEntry> entries = catalog.describe_config(topic);
+  const std::string policy =
+      std::ranges::find(entries, "cleanup.policy", &ConfigEntry::name)->value;
+  const bool limits = options.retention.bytes != 0 || options.retention.age.count() > 0;
+  if (options.compaction && !limits) {
+    TopicConfig own = config;
+    own.insert(topic.config.begin(), topic.config.end());
+    config["cleanup.policy"] = with_compaction(policy, own);
+  }
+  if (options.compaction || !limits || policy_deletes(policy)) return {};
+  return Error(Errc::invalid_config,
+               "a retention has no effect, because the topic's cleanup.policy lacks 'delete'; also "
+               "set TopicOptions::compaction to have both, or cleanup.policy=delete");
 }
 
 // A producer that a handler has destroyed may still be flushing.
@@ -106,9 +133,10 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
                  "the topic has " + std::to_string(replicas) +
                      " replicas; in a cluster, reassign its partitions to change that");
   }
-  VARVE_TRY_ASSIGN(const TopicConfig config, config_for(options, replicas));
+  VARVE_TRY_ASSIGN(TopicConfig config, config_for(options, replicas));
+  if (topic) VARVE_TRY(keep_unnamed_settings(config, options, service_->catalog(), *topic));
   VARVE_TRY(grow(true));
-  AlterConfigRequest request{std::string(name), {}, true};
+  AlterConfigRequest request{std::string(name)};
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto altered = wait_for<Status>(
       [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
