@@ -245,9 +245,12 @@ Result<void> Partition::apply_policies() {
 
 Result<void> Partition::apply_retention() {
   has_retention_ = settings_->retention.bytes != 0 || settings_->retention.age > Millis(0);
-  if (!pin_) VARVE_TRY(pin_log_start());
+  const bool deletes = has_retention_ || state_.archive();
+  if (deletes && !pin_) VARVE_TRY(pin_log_start());
   move_pin();
-  return set_retention();
+  VARVE_TRY(set_retention());
+  if (!deletes) pin_.reset();
+  return {};
 }
 
 Result<void> Partition::set_retention() {

@@ -37,7 +37,7 @@ Result<void> Partition::pin_log_start() {
 }
 
 void Partition::move_pin() {
-  if (!pin_ || (!has_retention_ && !state_.archive())) return;
+  if (!pin_) return;
   // A queue reads archived jobs from the archive, so it needs no local copy.
   const HoldList all = state_.archive() ? state_.list_holds() : holds();
   const std::int64_t held = permitted(Deletion::topic_retention, all, state_.end());
