@@ -159,6 +159,23 @@ class Queues(QueueTest):
         self.varve("queue work NAME", "sh", "-c", 'exit "$(cat)"')
         self.assertEqual(self.jobs(), [0, 0, 0, 2])
 
+    def test_the_disk_names_a_queue_to_those_who_may_see_it(self):
+        self.create(self.name, 1, {"segment.bytes": 16384, "retention.bytes": 1})
+        self.varve("queue create NAME")
+        for _ in range(10):
+            self.produce(self.name, ["x" * 5000])
+        self.varve("acl create --principal alice --operation describe --topic NAME")
+        self.varve("acl create --principal alice --operation describe --cluster")
+
+        def owners(user):
+            holds = self.call("GET", "/v1/disk", None, basic(user))["holds"]
+            return [one["owner"] or "" for one in holds
+                    if (one["kind"], one["topic"]) == ("queue", self.name)]
+
+        wait_until(lambda: (owners("admin"), owners("alice")) == ([self.name], [""]), "the hold")
+        self.varve("queue delete NAME")
+        wait_until(lambda: not owners("admin"), "the end of the hold")
+
     def test_start_and_settings(self):
         self.create(self.name, 2)
         self.call("POST", f"/v1/topics/{self.name}/records?partition=1",
