@@ -194,7 +194,7 @@ Findings gather_findings(const Catalog& catalog, const ClusterViewPtr& view, Fin
     all.emplace_back(
         checks::dead_letter_topic,
         fmt::format("a group's dead-letter topic is missing: '{}' without '{}'", group, topic),
-        fmt::format("create the topic or remove the group's {}, before its failed records block it",
+        fmt::format("create the topic or change the group's {}, before its failed records block it",
                     dead_letter_setting),
         FindingScope{.group = group});
   return all;

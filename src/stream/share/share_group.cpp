@@ -196,7 +196,7 @@ DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& aft
         {.name = "copies to the dead-letter topic",
          .failing = checks::dead_letters_blocked,
          .remedy =
-             "fix that cause, or remove the group's dead-letter topic to discard the records"},
+             "fix that cause, or run 'varve queue alter --no-dead-letters' to discard the records"},
         FindingScope{topics_.at(last.next.id.topic), last.next.id.partition, request.session.group},
         last.status);
   }
