@@ -68,6 +68,10 @@ export function typedValue(name, value) {
 export function settingValue(name, typed) {
   const text = typed.trim();
   const isDuration = name.endsWith('.ms');
+  // Zero means "no limit" in many other settings.
+  if (/^retention\.(ms|bytes)$/.test(name) && /^-?0+$/.test(text)) {
+    throw new Error(`${name}: "${text}" is ambiguous. Write forever to keep all records, or ${isDuration ? '0s' : '0b'} to keep none.`);
+  }
   if ((!isDuration && !name.endsWith('.bytes')) || /^(0|-\d+)$/.test(text)) return text;
   if (isDuration && /^[\d,_.]*\d$/.test(text)) {
     throw new Error(`${name}: "${text}" needs a unit. Write ${text}ms, ${text}s, ${text}min, ${text}h or ${text}d.`);

@@ -72,7 +72,7 @@ const steps = {
 
   async 'the consumers of a topic'({ page, picture }) {
     await page.getByRole('link', { name: 'Consumers', exact: true }).click();
-    await page.getByRole('row', { name: /billing.* 0 6$/ }).waitFor();
+    await page.getByRole('row', { name: /billing.* 0 8$/ }).waitFor();
     await picture(page, 'consumers');
     await page.getByRole('link', { name: GROUP }).click();
   },

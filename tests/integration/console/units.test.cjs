@@ -32,7 +32,7 @@ module.exports = async () => {
     await page.getByRole('cell', { name: '3628800000' }).waitFor();
     await press('Edit retention.ms');
     assert.equal(await page.getByLabel('Value').inputValue(), '42d');
-    for (const [text, refusal] of [['7', '"7" needs a unit'], ['6M', '"6M" is ambiguous']]) {
+    for (const [text, refusal] of [['7', '"7" needs a unit'], ['0', '"0" is ambiguous'], ['6M', '"6M" is ambiguous']]) {
       await page.getByLabel('Value').fill(text);
       await press('Preview');
       await page.getByRole('dialog').getByRole('alert').filter({ hasText: refusal }).waitFor();
@@ -48,7 +48,7 @@ module.exports = async () => {
 
   await step('units mean what they mean in the command', async () => {
     for (const [name, texts] of Object.entries({
-      'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000ms', '-1', 'Forever'],
+      'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000ms', '-1', 'Forever', '0s'],
       'retention.bytes': ['4096', '10k', '10 kB', '64MiB', '2Gi', '1.5g', '8000P', '1_000 bytes', 'unlimited'],
     })) {
       for (const text of texts) {
