@@ -24,10 +24,11 @@ TopicReplicas only_replica(Rig& rig, const std::string& topic) {
 }
 
 TEST_CASE("queues: retention keeps unfinished jobs and dead letters") {
+  const bool is_clean = GENERATE(true, false);
   Rig rig;
   check_queue_holds(
       rig, [&]() -> Broker& { return *rig.broker; }, only_replica(rig, "").nodes,
-      [&] { rig.cut_power(); });
+      [&] { is_clean ? rig.restart() : rig.cut_power(); });
 }
 
 TEST_CASE("queues: a new queue holds the older records of an idle topic, until it is deleted") {

@@ -192,8 +192,8 @@ Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
 }
 
 Result<void> Partition::close_files(PartitionLog& log) {
-  pin_.reset();
   auto closed = log.core().close();
+  pin_.reset();  // not earlier, because retention runs until the log has closed
   cache_->after_close(closed);
   findings_->clear();
   return closed;
