@@ -21,8 +21,6 @@ const QueueHolds::Holders& QueueHolds::holders() {
     if (!settings.dead_letter_topic.empty())
       next[settings.dead_letter_topic].push_back({queue, resend_group_of(queue)});
   }
-  // The metadata of a node that is not ready may be empty while it is copied.
-  if (const ClusterViewPtr view = catalog.cluster(); view && !view->ready) next.merge(holders_);
   revision_ = revision;
   return holders_ = std::move(next);
 }
