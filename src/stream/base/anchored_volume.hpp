@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cerrno>
 #include <memory>
 #include <string>
 #include <utility>
@@ -65,9 +66,9 @@ class AnchoredVolume final : public Volume {
   Result<void> require_anchor() const {
     if (is_released_ || !is_missing(*inner_, anchor_)) return {};
     if (next_start_ == NextStart::refused) (void)inner_->open(marker, true);
-    return Error(varve::Errc::failed, "the files in " + describe() +
-                                          " were deleted while the broker ran; stop it, and "
-                                          "restore or replace its directory");
+    return detail::system_error(ESTALE, "the files in " + describe() +
+                                            " were deleted while the broker ran; stop it, and "
+                                            "restore or replace its directory");
   }
 
   const std::shared_ptr<Volume> inner_;

@@ -1,5 +1,6 @@
 #include "stream/node/disk_prober.hpp"
 
+#include <cerrno>
 #include <utility>
 
 #include <fmt/format.h>
@@ -69,8 +70,9 @@ void DiskProber::report(Findings& all) {
   const std::lock_guard lock(mutex_);
   if (is_hung()) return all.push_back(hung_finding());
   if (!failure_) return;
+  // Only the error of an AnchoredVolume has more to say than its code.
   const std::string why =
-      *failure_ == varve::Errc::failed ? failure_->context() : failure_->code().message();
+      failure_->code().value() == ESTALE ? failure_->context() : failure_->code().message();
   const bool is_full = *failure_ == varve::Errc::no_space;
   // The DiskKeeper has found that.
   if (is_full && (context_.counters.disk_full != 0 || context_.disk->lacks_inodes())) return;
