@@ -240,13 +240,13 @@ Result<void> list_groups(const Client& client, const GroupRequest&, Report& repo
   for (std::size_t i = 0; i < names.size(); i += step_groups)
     add_group_rows(client, *lag,
                    std::span(names).subspan(i, std::min(step_groups, names.size() - i)), groups);
-  add_share_group_rows(client, groups);
+  Result<void> has_all = add_share_group_rows(client, groups);
   for (Json& row : groups)
     if (!report.json() && row.contains("partitions_offline")) row["lag"] = lag_text(row);
   report.list(groups, {"group", "state", "members", "lag"});
   for (const auto* error : span_of(rd_kafka_ListConsumerGroups_result_errors, event->get()))
     VARVE_CLI_TRY(check_kafka(error, what));
-  return {};
+  return has_all;
 }
 
 void print_group_details(const Json& group, Report& report) {

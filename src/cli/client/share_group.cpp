@@ -166,19 +166,18 @@ Result<bool> is_meant_as_share_group(const Client& client, const std::string& na
   return response.error();
 }
 
-void add_share_group_rows(const Client& client, Json& rows) {
-  const auto warn = [](const Error& error) {
-    complain("warning: share groups may be missing: " + error.context());
-  };
+Result<void> add_share_group_rows(const Client& client, Json& rows) {
   const Result<KafkaMetadata> metadata = client.all_topics();
-  if (!metadata.has_value()) return warn(metadata.error());
+  if (!metadata.has_value()) return metadata.error();
   std::map<std::string, Json> found;
+  Result<void> all;
   for (const auto& broker : span_of((*metadata)->brokers, (*metadata)->broker_cnt))
-    if (const auto listed = list_share_node(client, broker, found); !listed) warn(listed.error());
-  if (found.empty()) return;
+    if (auto listed = list_share_node(client, broker, found); !listed) all = std::move(listed);
+  if (found.empty()) return all;
   for (auto& [name, row] : found) rows.push_back(std::move(row));
   std::sort(rows.begin(), rows.end(),
             [](const Json& a, const Json& b) { return a.at("group") < b.at("group"); });
+  return all;
 }
 
 PartitionOffsets share_group_starts(const Json& group) {

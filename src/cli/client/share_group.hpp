@@ -18,8 +18,8 @@ Result<Json> describe_share_group(const Client& client, const std::string& name)
 // 0.4 cannot tell, and then it is false.
 Result<bool> is_meant_as_share_group(const Client& client, const std::string& name);
 
-// Adds them to the rows of 'group list', in the order of names. Prints a warning for each failure.
-void add_share_group_rows(const Client& client, Json& rows);
+// Adds them to the rows of 'group list', in the order of names. Fails if some may be missing.
+Result<void> add_share_group_rows(const Client& client, Json& rows);
 
 // The first unfinished records in a result of describe_share_group().
 PartitionOffsets share_group_starts(const Json& group);
