@@ -3,6 +3,15 @@
 
 namespace varve::cluster {
 
+TEST_CASE("cluster: compaction keeps a retention that another node has set", "[cluster][topics]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes[1].create_topic("t").value();
+  nodes[2].alter_topic("t", {.config = {{"retention.ms", "86400000"}}}).value();
+  nodes[3].alter_topic("t", {.compaction = Compaction()}).value();
+  CHECK(nodes.service(3).catalog().topic("t")->config.at("cleanup.policy") == "compact,delete");
+}
+
 TEST_CASE("cluster: topics change on every node", "[cluster][topics]") {
   TestCluster nodes;
   nodes.start();

@@ -54,9 +54,11 @@ class VARVE_EXPORT Broker {
   // The same, but it succeeds if the topic exists, and then leaves its settings as they are.
   Result<void> create_topic_if_missing(std::string_view name, const TopicOptions& options = {});
 
-  // Replaces all settings of a topic, and adds partitions if it has fewer than
-  // `options.partitions`. Errors: Errc::unknown_topic_or_partition, Errc::invalid_config,
-  // Errc::invalid_replication_factor (`options.replicas` is set and differs from the topic's).
+  // Changes the settings that `options` names, and adds partitions if the topic has fewer than
+  // `options.partitions`. A field that has its default names nothing; put such a value in
+  // `options.config`. Compaction keeps a retention that the topic itself has. Errors:
+  // Errc::unknown_topic_or_partition, Errc::invalid_config (also a retention that would have no
+  // effect), Errc::invalid_replication_factor (`options.replicas` differs from the topic's).
   Result<void> alter_topic(std::string_view name, const TopicOptions& options);
 
   // Deletes a topic with its records and committed offsets.

@@ -118,6 +118,16 @@ Result<void> Broker::create_topic_if_missing(std::string_view name, const TopicO
 
 Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& options) {
   VARVE_TRY(service_->check_process());
+  const auto alter = [&](AlterConfigRequest request) {
+    const auto status = wait_for<Status>(
+        [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
+    return status.result();
+  };
+  // The new policy depends on the current settings, which a node has after any request to change them.
+  if (options.compaction)
+    if (auto current = alter({.topic = std::string(name), .validate_only = true});
+        !current && is_retriable(current.error()))
+      return current;
   const TopicPtr topic = service_->catalog().topic(name);
   const std::int32_t total = partition_count_of(options);
   const auto grow = [&](bool validate_only) -> Result<void> {
@@ -138,9 +148,7 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
   VARVE_TRY(grow(true));
   AlterConfigRequest request{std::string(name)};
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
-  const auto altered = wait_for<Status>(
-      [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
-  VARVE_TRY(altered.result());
+  VARVE_TRY(alter(std::move(request)));
   return grow(false);
 }
 
