@@ -63,7 +63,8 @@ FOLDERS = {
 # client and the server must agree.
 CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/base/memory_shares.hpp", "src/auth/acl_names.hpp",
-                   "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp"}
+                   "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp",
+                   "src/stream/topic/cleanup_policy.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/base/value_or_error.hpp",
