@@ -77,7 +77,7 @@ class SingleNode(CommandTest):
         self.refused("consume flags --format %v --json", "excludes", 2)
 
     def test_copies_and_settings(self):
-        self.refused(f"topic create three --replicas {self.copies + 2}", "replication factor", 2)
+        self.refused(f"topic create three --replicas {self.copies + 2}", "replication factor", 3)
         made = self.varve(f"topic create three --replicas {self.copies} "
                           "--config message.timestamp.type=LogAppendTime")
         self.assertEqual(made.stderr, "")

@@ -7,7 +7,8 @@ import unittest
 
 import confluent_kafka as confluent
 from common import OPENAPI, ROOT, GatewayTest, lines
-from varve_server import TIMEOUT, varve, wait_until
+from varve_cluster import varve
+from varve_server import TIMEOUT, wait_until
 
 
 class Api(GatewayTest):
