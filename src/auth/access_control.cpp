@@ -22,7 +22,8 @@ namespace {
 constexpr std::size_t users_max = 100'000;
 constexpr std::size_t acls_max = 100'000;
 constexpr std::size_t removal_bytes_max = std::size_t{128} << 10;  // of one atomic write
-constexpr const char* acls_are_off = "ACLs are stored but not enforced, because auth.acls is false";
+constexpr const char* acls_are_off =
+    "ACLs are stored but not enforced; set auth.acls and auth.super_users";
 
 bool is_node_ready(const stream::Service& service) {
   const auto view = service.catalog().cluster();

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/api/service.hpp"
 #include "support/catch.hpp"
 #include "support/log_tools.hpp"
 #include "varve/auth/listener_security.hpp"
@@ -174,6 +175,16 @@ TEST_CASE("auth: stored users require a login, also after the last one is gone",
   site.access->remove_user("alice").value();
   site.restart({});
   CHECK(needs_login());
+}
+
+TEST_CASE("auth: the stored configuration keeps its encoding", "[auth]") {
+  SecuredBroker site;
+  site.restart({.enforce_acls = true, .users = {{"bob", "secret"}}});
+  site.access->store_configuration().value();
+  const stream::Catalog& catalog = site.broker->service()->catalog();
+  CHECK(catalog.value("enforced", "acls") == "\x01");
+  // The version, SCRAM-SHA-256 and 4,096 iterations.
+  CHECK(catalog.value("configured-users", "1/bob").value().starts_with("\x01\x01\x80\x20"));
 }
 
 TEST_CASE("auth: a configured user changes and goes only with the configuration", "[auth]") {

@@ -164,7 +164,10 @@ TEST_CASE("kafka share sessions: naming a dead-letter topic and copying to it ne
   wire::IncrementalAlterConfigsRequest alter;
   alter.resources.push_back({32, "g", {{"errors.deadletterqueue.topic.name", 0, "dead"}}});
   CHECK(errors_of(client.call(alter)) == std::vector{29});
-  REQUIRE(errors_of(rig.client.call(alter)).empty());
+  CHECK(errors_of(rig.client.call(alter)) == std::vector{30});  // its server has no access control
+  const auto open = kafka::Server::start(
+      rig.broker, {.listen = "127.0.0.1:0", .security = {.allow_anonymous = true}});
+  REQUIRE(errors_of(KafkaClient(open.value()).call(alter)).empty());
 
   const auto counters = [&] { return rig.broker.service()->counters(); };
   client.call(rig.fetch("a", 0));

@@ -178,8 +178,8 @@ Result<void> WireClient::log_in() {
   if (handshake->error != wire::Code::none)
     return connection_.login_failed("the broker does not offer " + mechanism);
   if (mechanism == "PLAIN") {
-    VARVE_CLI_TRY(
-        connection_.check_may_send_secret());  // this may be a node that another has named
+    // This may be a node that the first one has named.
+    VARVE_CLI_TRY(connection_.check_may_send_secret());
     VARVE_CLI_TRY(authenticate('\0' + connection_.user + '\0' + connection_.password));
     return {};
   }

@@ -161,6 +161,7 @@ void Outcomes::note_client(std::string_view name, const FindingScope& scope, std
 
 void Outcomes::record(const Work& kind, const RunKey& key, Errc code, std::string_view message,
                       Role role, Clock::time_point began) {
+  if (code == Errc::none && !has_failures_) return;
   const bool is_known = !kind.failing.name.empty();
   const Verdict verdict = is_known && code != Errc::none ? Verdict::fault : verdict_of(code, role);
   if (verdict == Verdict::ignored || verdict == Verdict::step || verdict == Verdict::refusal)
