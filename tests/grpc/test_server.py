@@ -152,6 +152,8 @@ class Records(GrpcTest):
         self.assertEqual(list(self.client.FetchOffsets(group="g").offsets), [offset])
         self.assertEqual(offsets(self.client.Consume(topic=self.topic, group="g")), [2])
         self.client.CommitOffsets(group="g", offsets=[{"topic": self.topic, "offset": 99}])
+        self.assert_status("OUT_OF_RANGE", "group", self.client.Consume, topic=self.topic,
+                           group="g")
         page = self.client.Consume(topic=self.topic, group="g", offset=1)
         self.assertEqual(offsets(page), [1, 2])
 
@@ -207,6 +209,8 @@ class Limits(GrpcTest):
             first.ListTopics()
             self.assert_status("UNAVAILABLE", None, self.connect(server).ListTopics)
             wait_until(lambda: server.events("grpc_connection_refused"), "the event")
+            check = self.connect(server).channel.unary_unary("/grpc.health.v1.Health/Check")
+            self.assertEqual(check(b"", timeout=TIMEOUT), b"\x08\x01")  # SERVING
         wait_until(lambda: succeeds(self.connect(server).ListTopics), "room for a connection")
 
     def test_rate(self):

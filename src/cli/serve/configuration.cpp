@@ -26,13 +26,20 @@ void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
     for (const auto& [name, text] : broker.topic_defaults) all[name] = text;
     return all;
   };
-  Setting& defaults =
-      settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'});
-  defaults.field = "broker.topic_defaults";
-  defaults.readings = [](const Value& value) {
-    const std::string name = normalized(value.name);
-    return name.ends_with(".ms") ? duration_readings(*value.text, use_of_topic_setting(name))
-                                 : Readings{};
+  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'}).field =
+      "broker.topic_defaults";
+}
+
+// A duration, or "forever".
+void add_offset_retention(Settings& settings, std::chrono::milliseconds& target) {
+  Setting& added = settings.add_duration("groups.offset_retention", target);
+  added.set = [&target, set = added.set](const Value& value) -> Result<void> {
+    if (normalized(*value.text) != "forever") return set(value);
+    target = stream::GroupLimits::forever;
+    return {};
+  };
+  added.get = [&target, get = added.get] {
+    return target == stream::GroupLimits::forever ? nlohmann::json("forever") : get();
   };
 }
 
@@ -43,7 +50,7 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_duration("groups.session_timeout_max", groups.session_timeout_max);
   settings.add_duration("groups.consumer_session_timeout", groups.consumer_session_timeout);
   settings.add_duration("groups.consumer_heartbeat_interval", groups.consumer_heartbeat_interval);
-  settings.add_retention("groups.offset_retention", groups.offset_retention);
+  add_offset_retention(settings, groups.offset_retention);
   settings.add_size("groups.offset_metadata_bytes_max", groups.offset_metadata_bytes_max, 0,
                     INT16_MAX);
   settings.add_count("groups.members_max", groups.members_max, 1);
@@ -90,7 +97,7 @@ Configuration::Configuration() {
   security.declare(settings);
   cluster.declare(settings);
   declare_topics(settings, broker);
-  add_topic_declarations(settings, topics, dropped_declarations);
+  add_topic_declarations(settings, topics);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
   settings.add_path("broker.key_file", key_file)

@@ -12,6 +12,9 @@
 #include "stream/client/topic_replication.hpp"
 #include "stream/node/local_node.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/share/queue_topics.hpp"
+#include "stream/topic/cleanup_policy.hpp"
+#include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -25,6 +28,31 @@ std::int32_t partition_count_of(const TopicOptions& options) {
 
 Offset public_offset(std::int64_t offset) {
   return {static_cast<std::uint64_t>(std::max<std::int64_t>(offset, 0))};
+}
+
+// Fits `config`, which would create a topic with `options`, to a topic that has settings already.
+Result<void> keep_unnamed_settings(TopicConfig& config, const TopicOptions& options,
+                                   const Catalog& catalog, const TopicMetadata& topic) {
+  // A field of Compaction that has its default names nothing.
+  if (options.compaction)
+    for (const auto& [key, value] : to_config({.compaction = Compaction()}))
+      if (key != "cleanup.policy" && topic.config.contains(key) && config[key] == value &&
+          !options.config.contains(key))
+        config.erase(key);
+  if (options.config.contains("cleanup.policy")) return {};
+  const std::vector<ConfigEntry> entries = catalog.describe_config(topic);
+  const std::string policy =
+      std::ranges::find(entries, "cleanup.policy", &ConfigEntry::name)->value;
+  const bool limits = options.retention.bytes != 0 || options.retention.age.count() > 0;
+  if (options.compaction && !limits) {
+    TopicConfig own = config;
+    own.insert(topic.config.begin(), topic.config.end());
+    config["cleanup.policy"] = with_compaction(policy, own);
+  }
+  if (options.compaction || !limits || policy_deletes(policy)) return {};
+  return Error(Errc::invalid_config,
+               "a retention has no effect, because the topic's cleanup.policy lacks 'delete'; also "
+               "set TopicOptions::compaction to have both, or cleanup.policy=delete");
 }
 
 // A producer that a handler has destroyed may still be flushing.
@@ -90,6 +118,16 @@ Result<void> Broker::create_topic_if_missing(std::string_view name, const TopicO
 
 Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& options) {
   VARVE_TRY(service_->check_process());
+  const auto alter = [&](AlterConfigRequest request) {
+    const auto status = wait_for<Status>(
+        [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
+    return status.result();
+  };
+  // The new policy depends on the current settings, which a node has after any request to change them.
+  if (options.compaction)
+    if (auto current = alter({.topic = std::string(name), .validate_only = true});
+        !current && is_retriable(current.error()))
+      return current;
   const TopicPtr topic = service_->catalog().topic(name);
   const std::int32_t total = partition_count_of(options);
   const auto grow = [&](bool validate_only) -> Result<void> {
@@ -100,19 +138,17 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
     return status.result();
   };
   const std::uint32_t replicas = topic ? describe_replication(*service_, *topic).replicas : 1;
-  if (topic && service_->catalog().cluster() && options.replicas != 0 &&
-      options.replicas != replicas) {
+  if (topic && options.replicas != 0 && options.replicas != replicas) {
     return Error(Errc::invalid_replication_factor,
                  "the topic has " + std::to_string(replicas) +
-                     " replicas; reassign its partitions to change that");
+                     " replicas; in a cluster, reassign its partitions to change that");
   }
-  VARVE_TRY_ASSIGN(const TopicConfig config, config_for(options, replicas));
+  VARVE_TRY_ASSIGN(TopicConfig config, config_for(options, replicas));
+  if (topic) VARVE_TRY(keep_unnamed_settings(config, options, service_->catalog(), *topic));
   VARVE_TRY(grow(true));
-  AlterConfigRequest request{std::string(name), {}, true};
+  AlterConfigRequest request{std::string(name)};
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
-  const auto altered = wait_for<Status>(
-      [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
-  VARVE_TRY(altered.result());
+  VARVE_TRY(alter(std::move(request)));
   return grow(false);
 }
 
@@ -173,14 +209,25 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
 Result<void> Broker::remove_group(std::string_view name) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  const auto error = service_->ask(DeleteGroup{std::string(name)});
-  return Status{error, "group '" + std::string(name) + "'"}.result();
+  const std::string group(name);
+  const Errc error = service_->ask(DeleteGroup{group});
+  // Also for a missing group, so that a repeated call completes an interrupted one.
+  if (error == Errc::none || error == Errc::group_id_not_found) {
+    Catalog& catalog = service_->catalog();
+    const auto ended = wait_for<Status>([&](auto done) {
+      store_queue_topics(catalog, group, stored_queue_topics(catalog, group), false, done);
+    });
+    VARVE_TRY(ended.result());
+  }
+  return Status{error, "group '" + group + "'"}.result();
 }
 
-Result<void> Broker::configure_group(std::string_view name, const GroupConfig& config) {
+Result<void> Broker::configure_group(std::string_view name, const GroupConfig& config,
+                                     const std::vector<std::string>& resets) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  AlterConfigRequest request{std::string(name), {}, true};
+  AlterConfigRequest request{std::string(name)};
+  for (const std::string& key : resets) request.changes.push_back({key, ConfigOp::remove});
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto status = wait_for<Status>(
       [&](auto done) { alter_group_config(service_->catalog(), request, std::move(done)); });

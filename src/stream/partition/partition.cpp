@@ -152,6 +152,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
   options.reserve_bytes = 16u << 10;
+  options.retention.pin_age = {};  // an idle partition does not move its pin
   // Eviction measures the directory, and would delete more records while space is freed in steps.
   const bool evicts = context_.options.disk.when_full == WhenFull::delete_oldest;
   options.reuse_segments = evicts ? false : context_.options.reuse_segments;
@@ -192,6 +193,7 @@ Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
 
 Result<void> Partition::close_files(PartitionLog& log) {
   auto closed = log.core().close();
+  pin_.reset();  // not earlier, because retention runs until the log has closed
   cache_->after_close(closed);
   findings_->clear();
   return closed;
@@ -242,6 +244,16 @@ Result<void> Partition::apply_policies() {
 }
 
 Result<void> Partition::apply_retention() {
+  has_retention_ = settings_->retention.bytes != 0 || settings_->retention.age > Millis(0);
+  const bool deletes = has_retention_ || state_.archive();
+  if (deletes && !pin_) VARVE_TRY(pin_log_start());
+  move_pin();
+  VARVE_TRY(set_retention());
+  if (!deletes) pin_.reset();
+  return {};
+}
+
+Result<void> Partition::set_retention() {
   Log& log = state_.log()->core();
   if (!state_.archive()) return log.set_retention(settings_->retention);
   return state_.archive()->set_retention(log, settings_->local_retention, settings_->retention);

@@ -106,40 +106,75 @@ class Queues(QueueTest):
         self.assertEqual(process.returncode, 0, errors)
         return output, errors
 
-    def test_doubtful_flags_keep_their_meaning_with_a_warning(self):
-        _, errors = self.warnings("queue create NAME --backoff 1000 --lock 1min")
-        self.assertEqual(errors.count("warning"), 1)
-        self.assertIn("--backoff '1000' is read as 16 minutes 40 seconds", errors)
-        self.assertIn("--no-dead-letters", self.warnings("queue alter NAME --dead-letters none")[1])
-        self.assertEqual(self.call("GET", self.queue)["dead_letter_topic"], "none")
-        self.varve("queue alter NAME --no-dead-letters")
-        self.assertIsNone(self.call("GET", self.queue)["dead_letter_topic"])
-        self.produce(self.name, ["a"])
-        output, errors = self.warnings("queue work NAME echo --max 1 word")
-        self.assertEqual(output, "word\n")
-        self.assertIn("varve has taken --max, --timeout, which 'echo' does not get", errors)
+    def test_doubtful_flags_are_refused(self):
+        for flags, advice in (("--backoff 1000", "1000ms"), ("--lock 30", "30s"),
+                              ("--dead-letters none", "--no-dead-letters")):
+            self.assertIn(advice, self.varve("queue create NAME " + flags, status=2))
+        self.call("GET", self.queue, status=404)
 
-    def test_a_job_gets_a_line_break_and_the_password_on_request(self):
+    def test_a_command_gets_its_words_unchanged(self):
         self.varve("queue create NAME")
-        self.produce(self.name, ["a", "b", "c\n"])
-        loop = ("sh", "-c", 'while read -r job; do echo "$job$VARVE_PASSWORD"; done')
-        output, errors = self.warnings("queue work NAME --max 1", *loop)
-        self.assertEqual((output, "--newline" in errors, "--hide-password" in errors),
-                         ("", True, True))
-        self.assertEqual(self.warnings("queue work NAME --max 1 --newline --keep-password", *loop),
-                         ("badmin secret\n", ""))
-        self.assertEqual(self.warnings("queue work NAME --newline --hide-password", *loop),
-                         ("c\n", ""))
+        words = "-f --max 1 1 [a,b] {} %% ++ -- queue list -h --version".split()
+        for flags in ("--max 1", "--max 1 --", f"--max=1 -fb {self.server.address}"):
+            self.produce(self.name, ["a"])
+            seen = self.varve(f"queue work NAME {flags} printf <%s> " + " ".join(words), "")
+            self.assertEqual(seen, "".join(
+                f"<{word}>" for word in [*words, "--timeout", "1min", "--", ""]))
+
+    def test_a_line_of_text_gets_its_line_break(self):
+        self.varve("queue create NAME")
+        jobs = ["\u00e9\tb", "", "a\n", "a\nb", "\x08a", {"base64": "/w=="}]
+        for flag, sizes in (("", "5 1 2 3 2 1"), ("--raw", "4 0 2 3 2 1"),
+                            ("--newline", "5 1 2 4 3 2")):
+            self.produce(self.name, jobs)
+            output, errors = self.warnings("queue work NAME " + flag, "wc", "-c")
+            self.assertEqual((output.split(), errors), (sizes.split(), ""))
+
+    def test_a_job_gets_secrets_only_on_request(self):
+        self.varve("queue create NAME")
+        secrets = {"VARVE_" + name: "a secret" for name in (
+            "NEW_PASSWORD", "AUTH_ADMIN_PASSWORD", "AUTH_USERS_ANA", "TRACING_HEADERS_KEY")}
+        for flag, count in (("", 0), ("--hide-password", 0), ("--keep-password", 5)):
+            self.produce(self.name, ["a"])
+            seen = self.varve("queue work NAME " + flag, "env", **secrets)
+            self.assertEqual((seen.count(" secret\n"), "VARVE_USER=admin" in seen), (count, True))
 
     def test_a_worker_says_when_a_job_ends_for_good(self):
-        self.varve("queue create NAME --deliveries 2")
+        self.varve("queue create NAME --deliveries 2 --no-dead-letters")
         self.produce(self.name, ["1", "65", "0"])
         _, errors = self.warnings("queue work NAME", "sh", "-c", 'exit "$(cat)"')
-        self.assertEqual((errors.count("exit code"), errors.count("dropped for good")), (3, 2))
-        self.varve("queue alter NAME --dead-letters NAME-dead")
+        self.assertEqual((errors.count("exit code"), errors.count("is dropped")), (3, 2))
+        self.varve("queue alter NAME --reset " + LETTERS)
         self.produce(self.name, ["a"])
         _, errors = self.warnings("queue work NAME", *REJECT)
         self.assertEqual(("becomes a dead letter" in errors, "dropped" in errors), (True, False))
+
+    def test_a_queue_keeps_failed_jobs_by_default(self):
+        created = self.call("POST", "/v1/queues", {"name": self.name}, status=201)
+        self.assertEqual(created["created_topics"], [self.name, self.dead])
+        config = {one["name"]: one["value"] for one in self.call("GET", self.queue)["config"]}
+        self.assertEqual((config[BACKOFF], config["share.retention.hold.enable"]), ("1000", "true"))
+        self.call("POST", self.queue + "/config", {"config": {"share.delivery.count.limit": 2}})
+        self.produce(self.name, ["1", "65"])
+        self.varve("queue work NAME", "sh", "-c", 'exit "$(cat)"')
+        self.assertEqual(self.jobs(), [0, 0, 0, 2])
+
+    def test_the_disk_names_a_queue_to_those_who_may_see_it(self):
+        self.create(self.name, 1, {"segment.bytes": 16384, "retention.bytes": 1})
+        self.varve("queue create NAME")
+        for _ in range(10):
+            self.produce(self.name, ["x" * 5000])
+        self.varve("acl create --principal alice --operation describe --topic NAME")
+        self.varve("acl create --principal alice --operation describe --cluster")
+
+        def owners(user):
+            holds = self.call("GET", "/v1/disk", None, basic(user))["holds"]
+            return [one["owner"] or "" for one in holds
+                    if (one["kind"], one["topic"]) == ("queue", self.name)]
+
+        wait_until(lambda: (owners("admin"), owners("alice")) == ([self.name], [""]), "the hold")
+        self.varve("queue delete NAME")
+        wait_until(lambda: not owners("admin"), "the end of the hold")
 
     def test_start_and_settings(self):
         self.create(self.name, 2)
@@ -162,7 +197,8 @@ class Queues(QueueTest):
         self.assertEqual(self.audited()[-4:], [
             ("delete_queue", ""),
             ("create_queue",
-             f"topics={self.name} start=earliest share.delivery.count.limit=3 {BACKOFF}=1000"),
+             f"topics={self.name} start=earliest share.delivery.count.limit=3 {BACKOFF}=1000 "
+             f"{LETTERS}={self.dead}"),
             ("alter_queue", f"-{BACKOFF} share.record.lock.duration.ms=60000"),
             ("alter_queue", f"{LETTERS}={self.dead}")])
 
@@ -176,15 +212,34 @@ class Queues(QueueTest):
         self.produce(self.name, ["a"])
         self.produce(self.name + "-more", ["b"])
         wait_until(lambda: self.jobs() == [2, 0, 0, 0], "the new topics")
-        self.assertEqual(sorted(self.varve("queue work NAME", "cat")), ["a", "b"])
+        self.assertEqual(sorted(self.varve("queue work NAME", "cat").split()), ["a", "b"])
         self.call("DELETE", "/v1/groups/" + self.name, status=204)
         self.varve("queue create NAME")
         self.assertIn(BACKOFF, self.varve("queue describe NAME"))
 
+    def test_resent_letters_stay_resent(self):
+        self.with_dead_letters("ab")
+        self.call("POST", self.queue + "/resend")
+        group = "/v1/groups/__resend." + self.name
+        self.refused(409, "group_in_use", "DELETE", group)
+        self.assertIn("delete the queue first", self.varve("group delete __resend.NAME", status=3))
+        self.assertEqual(self.jobs(), [2, 0, 0, 0])
+        self.call("DELETE", self.queue, status=204)
+        self.call("DELETE", group, status=204)
+
+    def test_the_lag_counts_partitions_that_no_worker_has_read(self):
+        self.varve("queue create NAME")
+        self.call("POST", f"/v1/topics/{self.name}/partitions", {"partitions": 2}, status=204)
+        self.call("POST", f"/v1/topics/{self.name}/records?partition=1", [{"value": "a"}] * 3)
+        self.assertEqual(self.jobs()[0], 3)
+        self.assertEqual(self.call("GET", "/v1/groups/" + self.name)["lag"], 3)
+        wait_until(lambda: json.loads(self.varve("group describe NAME --json"))["lag"] == 3,
+                   "the new partition on the command's node")
+
     def test_a_mistake_creates_nothing(self):
         for body in ({"config": {BACKOFF: -1}}, {"config": {"no": 1}}, {"topics": ["a b"]},
                      {"config": {LETTERS: self.name}}, {"topics": []}, {"start": "soon"},
-                     {"time": 1}, {"name": "__resend.a"}, {"name": ""}):
+                     {"time": 1}, {"name": "__resend.a"}, {"name": ""}, {"name": ".."}):
             self.call("POST", "/v1/queues", {"name": self.name, **body}, status=400)
         self.call("GET", "/v1/topics/" + self.name, status=404)
         self.assertIn("no queue", self.varve("queue alter NAME --backoff 1s", status=3))
@@ -206,9 +261,9 @@ class Queues(QueueTest):
                       lambda: reset_over_http({"to": "offset", "offset": 1})):
             self.call("DELETE", group, status=204)
             reset()
-            self.assertEqual(self.varve("queue work NAME", "cat"), "bc")
+            self.assertEqual(self.varve("queue work NAME", "cat"), "b\nc\n")
         reset_over_http({"to": "shift", "shift": -1})
-        self.assertEqual(self.varve("queue work NAME", "cat"), "c")
+        self.assertEqual(self.varve("queue work NAME", "cat"), "c\n")
         self.assertEqual(self.audited()[-1], ("reset_group", f"{self.name}/0=2"))
 
     def test_a_letter_returns_once_as_it_was(self):
@@ -258,7 +313,7 @@ class Queues(QueueTest):
         self.varve("queue create NAME --lock 2s")
         self.produce(self.name, ["x" * 500000])  # more than a pipe holds
         self.varve("queue work NAME --max 1", "sh", "-c",
-                   '[ "$(sleep 3; wc -c)" -eq 500000 -a "$0" = "" -a "$1" = "[a,b]" ]', "", "[a,b]")
+                   '[ "$(sleep 3; wc -c)" -eq 500001 -a "$0" = "" -a "$1" = "[a,b]" ]', "", "[a,b]")
         self.assertEqual(self.jobs(), [0, 0, 0, 0])
 
     def test_each_permission_is_needed(self):
@@ -271,8 +326,7 @@ class Queues(QueueTest):
                 self.varve("acl create --principal alice --operation " + permission)
 
         self.assertEqual(self.call("GET", "/v1/queues", None, alice)["queues"], [])
-        grant_in_turn("queue create NAME --dead-letters NAME-dead",
-                      ("POST", "/v1/queues", {"name": self.name, "config": {LETTERS: self.dead}}),
+        grant_in_turn("queue create NAME", ("POST", "/v1/queues", {"name": self.name}),
                       "alter-configs --group NAME", "read --group NAME", "read --topic NAME",
                       "write --topic NAME-dead", "create --topic NAME", "create --topic NAME-dead")
         self.varve("queue create NAME --dead-letters NAME-dead", user="alice")

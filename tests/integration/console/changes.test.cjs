@@ -41,7 +41,7 @@ const steps = {
     await dialog.getByLabel('Value').fill(MARKUP);
     await page.keyboard.press('Enter');
     await dialog.getByText('is not a duration such as').waitFor();
-    await dialog.getByLabel('Value').fill('86400000');
+    await dialog.getByLabel('Value').fill('86400000ms');
     await picture(page, 'setting-form');
     await page.keyboard.press('Enter');
     await dialog.getByText('more than 1 day ago will be deleted').waitFor();
@@ -72,7 +72,7 @@ const steps = {
 
   async 'the consumers of a topic'({ page, picture }) {
     await page.getByRole('link', { name: 'Consumers', exact: true }).click();
-    await page.getByRole('row', { name: /billing.* 0 6$/ }).waitFor();
+    await page.getByRole('row', { name: /billing.* 0 8$/ }).waitFor();
     await picture(page, 'consumers');
     await page.getByRole('link', { name: GROUP }).click();
   },
