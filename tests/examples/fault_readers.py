@@ -157,10 +157,13 @@ def outbox_damage(outbox: str, _: str, directory: Path) -> None:
     copy = shutil.copytree(log, directory / "copy")
     assert lines_of(outbox, copy, "relay", "1") == ["0 1 id=1-0"]
     damage(log, lambda data: 8000)
+    delivered: list[int] = []
     for _start in range(2):
         relayed, errors = finish(outbox, log, "relay", "300", status=1)
         assert "are lost" in errors and 0 < len(relayed) < 300
-        assert [offset for offset, _ in relayed] == list(range(len(relayed)))
+        # The second run resumes at the first one's last commit, and stops at the same place.
+        delivered = delivered or list(range(len(relayed)))
+        assert [offset for offset, _ in relayed] == delivered[-len(relayed):]
         placed, errors = finish(outbox, log, "place", "1", status=1)
         assert "are lost" in errors and not placed
 
