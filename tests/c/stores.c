@@ -50,7 +50,7 @@ static int answer_at_two(void* status, const varve_record_view* record) {
   return record->offset == 2 ? *(int*)status : VARVE_OK;
 }
 
-static void a_replay_returns_the_error_of_apply(void) {
+static void a_replay_from_the_first_offset_returns_the_error_of_apply(void) {
   varve_log* log = open_log("first_offset=1");
   uint64_t count = 0;
   uint64_t reached = 0;
@@ -103,8 +103,10 @@ static void a_sync_reports_to_its_handler(void) {
 }
 
 static const struct test_case cases[] = {
-    CASE(the_guide_counts_across_checkpoints), CASE(a_replay_passes_damage_only_with_a_handler),
-    CASE(a_replay_returns_the_error_of_apply), CASE(a_value_outlives_a_restart),
+    CASE(the_guide_counts_across_checkpoints),
+    CASE(a_replay_passes_damage_only_with_a_handler),
+    CASE(a_replay_from_the_first_offset_returns_the_error_of_apply),
+    CASE(a_value_outlives_a_restart),
     CASE(a_sync_reports_to_its_handler),
 };
 

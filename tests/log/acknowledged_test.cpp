@@ -42,7 +42,7 @@ std::uint64_t durable_end(const Log& log) {
 void before_sync(FaultyStorage& disk, std::function<void()> action) {
   disk.on_call([next = std::make_shared<std::function<void()>>(std::move(action))](
                    StorageOp op, std::string_view name) {
-    if (op == StorageOp::sync && name.starts_with("0") && *next) std::exchange(*next, nullptr)();
+    if (op == StorageOp::sync && name.ends_with(".log") && *next) std::exchange(*next, nullptr)();
   });
 }
 

@@ -82,14 +82,14 @@ TEST_CASE("shared reader: a later call repeats a failed commit", "[log][shared_r
 }
 
 TEST_CASE("shared reader: stays before damage while no thread goes on", "[log][shared_reader]") {
-  Pool pool(8);
+  Pool pool(10);
   REQUIRE(pool.log.roll());
   REQUIRE(pool.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 9'000));
   std::vector<Offset> running;
   auto job = pool.jobs.take(0ms);
   for (; job.has_value(); job = pool.jobs.take(0ms)) running.push_back(job->value().offset);
   const OffsetRange lost = job.error().damaged_offsets().value();
-  REQUIRE((!running.empty() && lost.end < Offset{8}));
+  REQUIRE((!running.empty() && lost.end < Offset{10}));
   auto other = std::async(std::launch::async, [&] { return pool.jobs.take(0ms); });
   CHECK(fails_with(other.get(), Errc::corrupt));
   for (const Offset offset : running) REQUIRE(pool.jobs.done(offset));
