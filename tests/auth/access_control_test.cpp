@@ -79,7 +79,8 @@ TEST_CASE("auth: passwords are set, replaced and removed, and survive a restart"
   CHECK(fails_with(site.access->remove_user("bob"), std::errc::no_such_file_or_directory));
   CHECK(fails_with(site.access->alter_user("alice", {}, std::vector{Mechanism::scram_sha_256}),
                    std::errc::no_such_file_or_directory));
-  for (const std::string& name : {""s, "*"s, "ANONYMOUS"s, "."s, ".."s, "a\nb"s, std::string(256, 'x')})
+  for (const std::string& name :
+       {""s, "*"s, "ANONYMOUS"s, "."s, ".."s, "a\nb"s, std::string(256, 'x')})
     CHECK(fails_with(site.access->set_password(name, "p"), Errc::invalid_argument, {"user name"}));
   CHECK(fails_with(site.access->set_password("carol", ""), Errc::invalid_argument, {"password"}));
 }

@@ -69,7 +69,8 @@ class VARVE_EXPORT Broker {
   Result<std::vector<GroupInfo>> groups() const;
 
   // Deletes a group's offsets, and ends a queue's hold on retention. Errors: Errc::non_empty_group,
-  // Errc::group_id_not_found.
+  // Errc::group_id_not_found, Errc::group_subscribed_to_topic (`__resend.QUEUE` while the queue
+  // exists).
   Result<void> remove_group(std::string_view name);
 
   // Sets `config` for a group, which need not exist yet, and returns the settings named in `resets`

@@ -62,8 +62,8 @@ struct TopicInfo {
   TopicReplication replication{};
 };
 
-// For a partition that has a committed offset or is assigned to a member. Until the first commit,
-// the position is the start of the partition.
+// For each partition of the topics in which a group has an offset or a member. Until the first
+// commit, the position is the start of the partition.
 struct GroupPosition {
   Location committed{};   // the next record that the group reads
   std::uint64_t lag = 0;  // offsets between that and the end of the partition
