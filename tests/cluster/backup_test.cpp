@@ -405,7 +405,9 @@ TEST_CASE("backup: a killed one is continued, without topics that were deleted s
   const auto kill = [&] {
     std::filesystem::copy(source.to, killed, std::filesystem::copy_options::recursive);
   };
+  source.options.include_archived = false;  // that pass releases each partition before it is copied
   source.back_up(BackupAction::release, "t", kill).value();
+  source.options.include_archived = true;
   std::filesystem::remove_all(source.to);
   std::filesystem::rename(killed, source.to);
   source.broker().remove_topic("gone").value();
