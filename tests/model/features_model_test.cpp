@@ -385,6 +385,14 @@ class Run {
   std::optional<Log> log_;
 };
 
+// Some bugs need a sequence of calls that only one seed in hundreds has. This takes about 20 s.
+TEST_CASE("model: many fixed combinations keep what the log acknowledged", "[model][log]") {
+  for (std::uint64_t seed = 1; seed <= 700; ++seed) {
+    CAPTURE(seed);
+    Run(seed).run(300);
+  }
+}
+
 TEST_CASE("model: every combination of features keeps what the log acknowledged", "[model][log]") {
   const char* const seconds = ::secure_getenv("VARVE_TEST_SECONDS");
   const auto until = std::chrono::steady_clock::now() +
