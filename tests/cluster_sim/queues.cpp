@@ -173,6 +173,9 @@ void set_up_queue(World& world) {
     return broker.create_topic(dead_letter_topic, options);
   });
   configure_queue(world, jobs_waiting_max);
+}
+
+void create_queue(World& world) {
   std::vector<std::string> topics;
   for (const Topic& topic : world.topics) topics.push_back(topic.name);
   require_success(world, "creating the queue", [&](stream::Broker& broker) -> Result<void> {

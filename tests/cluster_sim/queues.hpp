@@ -76,7 +76,9 @@ class JobLocks {
 // Counts the situation, if this node coordinates.
 void notice_full_queue(stream::Broker& broker);
 // Without `--with queues`, the group gets Kafka's rules: it skips records, and holds none.
+// Call it before the topics exist, when no worker can give the group its defaults yet.
 void set_up_queue(World& world);
+void create_queue(World& world);
 // The remedy for `queue-full`. Failing jobs fill the small budget, and so pace the queue.
 void raise_queue_budget(World& world);
 // Reads the dead-letter topic. Empty once every delivered record is accepted or there.

@@ -64,6 +64,7 @@ bool needs_steady_nodes(std::string_view action) {
 void set_up(World& world) {
   await_health(world);
   world.upgrade.hold();
+  if (world.features.share_group) set_up_queue(world);
   for (const Topic& topic : world.topics) {
     stream::TopicOptions options = options_of(topic);
     options.replicas = static_cast<std::uint32_t>(topic.replicas);
@@ -72,7 +73,7 @@ void set_up(World& world) {
       violate("a healthy cluster serves requests", "creating " + topic.name);
     world.durability.promise({Table::metadata, "topic/" + topic.name});
   }
-  if (world.features.share_group) set_up_queue(world);
+  if (world.features.queues) create_queue(world);
   if (!world.features.is_light) store_keepsakes(world);
   await_health(world);
 }

@@ -63,6 +63,15 @@ TEST_CASE("queues: a new queue backs off and has a dead-letter topic") {
   CHECK_FALSE(settings_of(rig, "a").holds_retention);
 }
 
+TEST_CASE("queues: a default does not replace a setting that was stored meanwhile") {
+  Rig rig;
+  QueueChange change{.name = "q", .topics = {"t"}};
+  change.add_defaults(rig.service().catalog());
+  rig.broker->configure_group("q", {{"share.redelivery.backoff.ms", "5"}}).value();
+  REQUIRE(apply_queue_change(rig, change).ok());
+  CHECK(settings_of(rig, "q").retry_rules() == ShareRetryRules{5ms, 15min, "q-dead"});
+}
+
 TEST_CASE("queues: one without stored settings keeps a failed job until its topic exists") {
   Rig rig;
   enqueue_records(rig, "t", 2);

@@ -135,6 +135,12 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     if (change_.kind != QueueChange::Kind::remove)
       request.changes.insert(request.changes.end(), change_.settings.begin(),
                              change_.settings.end());
+    // A default must not replace what this node has meanwhile learned of.
+    const auto missing = missing_queue_settings(service_.catalog(), change_.name);
+    std::erase_if(request.changes, [&](const ConfigChange& one) {
+      return std::ranges::count(change_.defaulted, one.name) != 0 &&
+             std::ranges::count(missing, one.name, &ConfigChange::name) == 0;
+    });
     return request;
   }
 
@@ -284,9 +290,11 @@ void QueueChange::add_defaults(const Catalog& catalog) {
     if (one.name == dead_letter_setting && one.op == ConfigOp::remove)
       one = {one.name, ConfigOp::set, default_dead_letter_topic(name)};
   if (!is_new) return;
-  for (ConfigChange& one : missing_queue_settings(catalog, name))
-    if (std::ranges::count(settings, one.name, &ConfigChange::name) == 0)
-      settings.push_back(std::move(one));
+  for (ConfigChange& one : missing_queue_settings(catalog, name)) {
+    if (std::ranges::count(settings, one.name, &ConfigChange::name) != 0) continue;
+    defaulted.push_back(one.name);
+    settings.push_back(std::move(one));
+  }
 }
 
 std::string QueueChange::dead_letter_topic() const {

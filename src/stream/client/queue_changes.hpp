@@ -20,6 +20,7 @@ struct VARVE_EXPORT QueueChange {
   std::vector<std::string> topics{};      // to add
   ResetTarget start{};                    // only to create
   std::vector<std::string> new_topics{};  // the only topics that it may create
+  std::vector<std::string> defaulted{};   // the settings that add_defaults() has named
 
   // Names what a new queue gets by default, and the dead-letter topic that a reset returns to. Call
   // it before authorizing the change.

@@ -15,36 +15,37 @@
 namespace varve::inline v0::stream {
 namespace {
 
+// A default must not replace what is set through another node, or while the topic is being created.
+Result<void> store_queue_defaults(Catalog& catalog, const std::string& queue) {
+  VARVE_TRY(wait_for<Status>([&](auto done) { await_group_settings(catalog, done); }).result());
+  for (const ConfigChange& one : missing_queue_settings(catalog, queue)) {
+    if (one.name != dead_letter_setting) continue;
+    const Status status =
+        wait_for<TopicResult>([&](auto done) { catalog.create_topic({one.value}, done); }).status;
+    if (status.ok() || status.code == Errc::topic_already_exists) continue;
+    return Error(status.code, fmt::format("cannot create the dead-letter topic '{}': {}", one.value,
+                                          status.message));
+  }
+  const AlterConfigRequest request{queue, missing_queue_settings(catalog, queue)};
+  return wait_for<Status>([&](auto done) { alter_group_config(catalog, request, done); }).result();
+}
+
 // Makes a missing group a queue, and gives a queue the consumer's topics. A group that a Kafka client
 // has created keeps Kafka's defaults, unless it asks to hold back retention. Each step can be repeated.
 Result<void> prepare_queue(Service& service, const std::string& group,
                            const std::vector<std::string>& topics) {
   Catalog& catalog = service.catalog();
-  const GroupSettings settings = group_settings(catalog, group);
   if (!is_queue(catalog, group)) {
     const GroupDescription found = service.ask(DescribeGroup{group});
     if (found.error != Errc::none) return Error(found.error, "share group '" + group + "'");
-    const bool converts = found.protocol_type == "share" && settings.holds_retention;
+    const bool converts =
+        found.protocol_type == "share" && group_settings(catalog, group).holds_retention;
     if (found.state != GroupState::dead && !converts) return {};
   }
-  const AlterConfigRequest defaults{group, missing_queue_settings(catalog, group)};
-  std::string letters = settings.dead_letter_topic;
-  for (const ConfigChange& one : defaults.changes) {
-    if (one.name != dead_letter_setting) continue;
-    letters = one.value;
-    const auto created =
-        wait_for<TopicResult>([&](auto done) { catalog.create_topic({letters}, std::move(done)); });
-    if (created.status.ok() || created.status.code == Errc::topic_already_exists) continue;
-    return Error(created.status.code, fmt::format("cannot create the dead-letter topic '{}': {}",
-                                                  letters, created.status.message));
-  }
-  if (!defaults.changes.empty()) {
-    const auto stored = wait_for<Status>(
-        [&](auto done) { alter_group_config(catalog, defaults, std::move(done)); });
-    VARVE_TRY(stored.result());
-  }
+  if (!missing_queue_settings(catalog, group).empty())
+    VARVE_TRY(store_queue_defaults(catalog, group));
   std::set<std::string> added(topics.begin(), topics.end());
-  added.erase(letters);
+  added.erase(group_settings(catalog, group).dead_letter_topic);
   for (const std::string& name : stored_queue_topics(catalog, group)) added.erase(name);
   return wait_for<Status>([&](auto done) { store_queue_topics(catalog, group, added, true, done); })
       .result();
