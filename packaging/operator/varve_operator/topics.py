@@ -61,7 +61,7 @@ def reconcile_topic(resource: Resource, existing: Row | None, broker: Broker) ->
     """`existing` is the topic's row of `varve topic list`. refusal() has accepted the resource."""
     name = topic_name(resource)
     # A count that the resource does not name stays as it is.
-    spec = {**{key: (existing or NEW_TOPIC)[key] for key in NEW_TOPIC}, **resource["spec"]}
+    spec: Row = {**{key: (existing or NEW_TOPIC)[key] for key in NEW_TOPIC}, **resource["spec"]}
     config = spec.get("config", {})
     for key in ("write.quorum", "min.insync.replicas"):
         value = str(config.get(key, ""))
