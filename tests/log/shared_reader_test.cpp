@@ -97,6 +97,22 @@ TEST_CASE("shared reader: stays before damage while no thread goes on", "[log][s
   CHECK(pool.take() == lost.end);
 }
 
+TEST_CASE("shared reader: reports damage to a thread that has the id of an ended one",
+          "[log][shared_reader]") {
+  Pool pool(8);
+  REQUIRE(pool.log.roll());
+  REQUIRE(pool.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 9'000));
+  for (int thread = 0; thread < 4; ++thread) {
+    bool is_told = false;
+    std::thread([&] {
+      auto job = pool.jobs.take(0ms);
+      while (job.has_value() && *job) job = pool.jobs.take(0ms);
+      is_told = !job.has_value() && job.error() == Errc::corrupt;
+    }).join();
+    CHECK(is_told);
+  }
+}
+
 TEST_CASE("shared reader: passes damage when its caller goes on", "[log][shared_reader]") {
   Pool pool(8);
   REQUIRE(pool.log.roll());

@@ -3,14 +3,15 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "read/reader_impl.hpp"
+#include "runtime/thread_number.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0 {
@@ -58,7 +59,7 @@ struct SharedReader::Impl {
   struct Damage {
     Error error;
     Offset from;
-    std::set<std::thread::id> told{};
+    std::set<std::uint64_t> told{};  // thread numbers
   };
 
   explicit Impl(Reader from) : reader(std::move(from)), committed(reader.next_offset()) {}
@@ -85,12 +86,12 @@ struct SharedReader::Impl {
 
   Error tell_damage() {
     Error error = damage->error;  // first, because it may throw
-    damage->told.insert(std::this_thread::get_id());
+    damage->told.insert(detail::thread_number());
     return error;
   }
 
   Result<std::optional<OwnedRecord>> read() {
-    if (damage && !damage->told.contains(std::this_thread::get_id())) return tell_damage();
+    if (damage && !damage->told.contains(detail::thread_number())) return tell_damage();
     damage.reset();
     // If the copy cannot be made, the record must be read again.
     struct Undo {

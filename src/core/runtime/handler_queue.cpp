@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <atomic>
 #include <cerrno>
 #include <cstdint>
 #include <list>
@@ -10,6 +9,7 @@
 #include <tuple>
 
 #include "platform/platform.hpp"
+#include "runtime/thread_number.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -27,7 +27,7 @@ struct HandlerQueue::State {
     ~Owner() {
       if (state->process != detail::process_generation()) return;  // the mutex may be held for good
       const std::lock_guard lock(state->mutex);
-      if (state->descriptor < 0 || state->loop_thread == this_thread()) return;
+      if (state->descriptor < 0 || state->loop_thread == detail::thread_number()) return;
       state->released.splice(state->released.end(), handler);
       state->signal();
     }
@@ -35,13 +35,6 @@ struct HandlerQueue::State {
     std::shared_ptr<State> state;
     Handlers handler;
   };
-
-  // Unlike a std::thread::id, it does not pass from a thread that has ended to one of varve's.
-  static std::uint64_t this_thread() noexcept {
-    static std::atomic<std::uint64_t> last{0};
-    thread_local const std::uint64_t number = ++last;
-    return number;
-  }
 
   // The caller holds the mutex. Results that arrive before the next run() share one wake-up.
   void signal() noexcept {
@@ -53,7 +46,7 @@ struct HandlerQueue::State {
   std::mutex mutex;
   Calls calls;
   Handlers released;  // by other threads, for the loop to destroy
-  std::uint64_t loop_thread = this_thread();
+  std::uint64_t loop_thread = detail::thread_number();
   int descriptor = -1;  // -1 once the queue is destroyed
   int writer = -1;      // makes `descriptor` readable, and may equal it
   bool signaled = false;
@@ -107,7 +100,7 @@ void HandlerQueue::post(State& state, const std::function<Call()>& bind) noexcep
 Result<std::size_t> HandlerQueue::run() {
   const std::shared_ptr<State> state = state_;  // a handler may destroy this object
   std::unique_lock lock(state->mutex);
-  state->loop_thread = State::this_thread();
+  state->loop_thread = detail::thread_number();
   // Also after a handler has thrown.
   const auto rearm = [&lock](State* queue) {
     if (!lock.owns_lock()) lock.lock();
