@@ -297,9 +297,9 @@ struct Options {
   std::chrono::milliseconds open_timeout{0};
 
   // Deletes the sealed segments that all named readers (Log::open_reader) and all pins have passed,
-  // and on a full disk the active one too. Without a named reader or named pin it deletes nothing.
-  // Deletion follows a commit at once, or within a second if another process made it. Implies
-  // `reader_pins`.
+  // and on a full disk the active one too. Without a named reader or named pin it deletes nothing,
+  // and a pin whose name begins with `varve.archive` is not enough. Deletion follows a commit at
+  // once, or within a second if another process made it. Implies `reader_pins`.
   bool delete_consumed = false;
 
   // Whether the space of deleted records is reused for new segments or freed in small steps, so that

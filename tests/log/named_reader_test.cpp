@@ -269,6 +269,19 @@ TEST_CASE("delete consumed: deletes what all readers and pins have passed", "[lo
   CHECK(fails_with(expired.next(), Errc::offset_out_of_range));
 }
 
+TEST_CASE("delete consumed: an archive's pin holds records, but consumes none",
+          "[log][named_reader]") {
+  Queue queue(GENERATE(false, true));
+  queue.append(100);
+  REQUIRE(queue.consumer().pin("varve.archive", {60}));
+  CHECK(queue.trimmed_start() == Offset{0});
+  Reader worker = queue.open("worker");
+  CHECK(drain(worker) == 100);
+  REQUIRE(worker.commit());
+  const Offset start = queue.trimmed_start();
+  CHECK((start > Offset{0} && start <= Offset{60}));
+}
+
 TEST_CASE("delete consumed: follows a commit without a tick", "[log][named_reader]") {
   const auto storage = make_memory_storage();
   Log log = open_log(storage, {.log_bytes_max = 256u << 10, .delete_consumed = true});

@@ -33,14 +33,17 @@ auto pin_position(List& pins, std::string_view name) {
 
 std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime time) {
   const NamedPin* found = nullptr;
+  bool has_consumer = false;
   for (const NamedPin& pin : pins) {
     // One that expires at once only stores its name, and must not stop retention by size.
     const bool is_label = pin.expire_after == std::chrono::milliseconds(1);
     const Timestamp now{std::chrono::milliseconds(is_label ? time.now_ms : time.expiry_ms)};
-    if (!pin.expired_at(now) && (found == nullptr || pin.offset < found->offset)) found = &pin;
+    if (pin.expired_at(now)) continue;
+    if (found == nullptr || pin.offset < found->offset) found = &pin;
+    if (!pin.name.starts_with("varve.archive")) has_consumer = true;
   }
   if (found == nullptr) return std::nullopt;
-  return Hold{kind, found->offset.value, found->name};
+  return Hold{has_consumer ? kind : HoldKind::pin, found->offset.value, found->name};
 }
 
 Result<void> check_pin_arguments(std::string_view name, const PinOptions& options) {

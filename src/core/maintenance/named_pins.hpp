@@ -20,7 +20,8 @@ namespace varve::inline v0::detail {
 // Returns the pin with that name, or nullopt.
 std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view name);
 
-// Returns the lowest pin that has not expired, as a hold of that kind.
+// Returns the lowest pin that has not expired, as a hold of that kind. An archive consumes nothing,
+// so the kind is HoldKind::pin if only archives have pins.
 std::optional<Hold> lowest_unexpired(const PinList& pins, HoldKind kind, LogTime time);
 
 // The checks of Log::pin that the writer and readers share. `count` excludes the new pin.
