@@ -21,9 +21,9 @@ using SyncHandler = std::function<void(const Result<void>&)>;
 // Log::append_async, and may call this again. The next sync starts when it has returned, so it must
 // leave a lock to another thread if that lock's holder may wait for a sync.
 //
-// Errors, after which `done` is not called: EAGAIN (the calls that wait and the queued appends have
-// reached Options::async_bytes_max; see Log::watch_room), Errc::invalid_argument (the log is
-// replicated), Errc::failed, Errc::closed, Errc::read_only.
+// Errors, after which `done` is not called: EAGAIN (the waiting calls of this function have reached
+// Options::async_bytes_max; see Log::watch_room), Errc::invalid_argument (the log is replicated),
+// Errc::failed, Errc::closed, Errc::read_only.
 VARVE_EXPORT Result<void> sync_async(Log& log, SyncHandler done);
 
 // Durably removes all records, pinned ones too. The next append gets `offset` and a higher epoch.

@@ -251,8 +251,9 @@ struct Options {
   // larger value absorbs longer bursts of Ack::os appends that are faster than the disk.
   std::uint64_t backlog_bytes_max = 128u << 20;
 
-  // How many bytes the unfinished calls of Log::append_async and sync_async may hold; one call
-  // always may. Beyond that, they fail with EAGAIN. A call counts for its records and about 250 bytes more.
+  // How many bytes the unfinished calls of Log::append_async may hold; one call always may. Beyond
+  // that, it fails with EAGAIN. A call counts for its records and about 250 bytes more. The calls of
+  // sync_async have a separate limit of the same size.
   std::uint64_t async_bytes_max = 16u << 20;
 
   // Stores each append in a frame of its own, so that Reader::at_batch_end and Reader::next_batch

@@ -57,6 +57,17 @@ TEST_CASE("sync_async: calls that wait count towards the limit", "[log_store]") 
   CHECK(sync());
 }
 
+TEST_CASE("sync_async: appends that have reached the limit do not refuse it", "[log_store]") {
+  Options options = small_log();
+  options.async_bytes_max = 512;
+  Log log = open_log(make_memory_storage(), options);
+  const std::string value(1000, 'x');
+  REQUIRE(log.append_async({.value = bytes(value)}, os_ack, {}));
+  REQUIRE(sync_async(log, {}));
+  REQUIRE(log.tick());
+  CHECK(log.durable_offset() == Offset{1});
+}
+
 TEST_CASE("sync_async: the handler runs once after a truncation, a failure or closing",
           "[log_store]") {
   const FaultyDisk disk = make_faulty_disk();

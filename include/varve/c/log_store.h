@@ -27,7 +27,7 @@ int varve_value_load(const varve_log* log, const char* name, void* buffer, size_
 
 /* Like varve_sync, but does not wait for the disk. After VARVE_OK, `done` (which may be NULL) is
  * called once, like the handler of varve_append_async: with VARVE_OK when each earlier record is
- * durable or truncated, or with FAILED. Errors: -EAGAIN (waiting calls and appends have reached the
+ * durable or truncated, or with FAILED. Errors: -EAGAIN (the calls that wait have reached the
  * setting async_bytes_max), FAILED, CLOSED, READ_ONLY. */
 typedef void (*varve_sync_handler)(void* context, int status);
 int varve_sync_async(varve_log* log, varve_sync_handler done, void* context);

@@ -72,7 +72,7 @@ class CompletionQueue {
 
     const std::lock_guard lock(mutex_);
     if (is_closed()) return Errc::closed;
-    if (!has_room_for(one)) return full();
+    if (!has_room_for(one)) return full(one);
     one.first = records_.size();
     for (const Record& record : batch.records) records_.add(record);
     bytes_ += one.bytes;
@@ -96,8 +96,8 @@ class CompletionQueue {
     one.bytes = sizeof(Request);
     one.result = OffsetRange{end, end};
     const std::lock_guard lock(mutex_);
-    if (!has_room_for(one)) return full();
-    bytes_ += one.bytes;
+    if (!has_room_for(one)) return full(one);
+    sync_bytes_ += one.bytes;
     return push(request);
   }
 
@@ -201,8 +201,14 @@ class CompletionQueue {
     return waiting_.size() == 1;
   }
 
-  bool has_room_for(const Request& one) const noexcept {
-    return bytes_ == 0 || bytes_ + one.bytes <= core_.options.async_bytes_max;
+  // Syncs count separately, so that a caller can always ask for the sync of a full queue.
+  std::uint64_t& bytes_like(const Request& one) noexcept {
+    return one.is_submission() ? sync_bytes_ : bytes_;
+  }
+
+  bool has_room_for(const Request& one) noexcept {
+    const std::uint64_t used = bytes_like(one);
+    return used == 0 || used + one.bytes <= core_.options.async_bytes_max;
   }
 
   bool has_new() const noexcept {
@@ -210,10 +216,11 @@ class CompletionQueue {
     return new_count_ != 0;
   }
 
-  [[gnu::cold]] Error full() {
+  [[gnu::cold]] Error full(const Request& one) {
     core_.room.set_queue_full(true);
     return {std::make_error_code(std::errc::resource_unavailable_try_again),
-            std::to_string(bytes_) + " bytes of appends are in flight, and the limit is " +
+            std::to_string(bytes_like(one)) + " bytes of " +
+                (one.is_submission() ? "syncs" : "appends") + " are in flight, and the limit is " +
                 std::to_string(core_.options.async_bytes_max) +
                 "; try again after a handler has run, or raise Options::async_bytes_max"};
   }
@@ -297,7 +304,7 @@ class CompletionQueue {
       // Frees their share first, so that a handler can append again.
       const std::lock_guard lock(mutex_);
       while (!synced_.empty() && synced_.front().result) {
-        bytes_ -= synced_.front().bytes;
+        bytes_like(synced_.front()) -= synced_.front().bytes;
         if (synced_.front().bytes != 0) core_.room.set_queue_full(false);
         due_.splice(due_.end(), synced_, synced_.begin());
       }
@@ -323,6 +330,7 @@ class CompletionQueue {
   Requests written_;
   std::size_t new_count_ = 0;  // requests that have not reached round_
   std::uint64_t bytes_ = 0;
+  std::uint64_t sync_bytes_ = 0;
   std::uint64_t last_number_ = 0;
   std::atomic<std::size_t> unfinished_{0};
   std::atomic<bool> closed_{false};
