@@ -13,7 +13,8 @@ namespace varve::inline v0::detail {
 inline constexpr std::uint32_t time_percent_beside_writer = 25;
 
 // As varve::snapshot(), with `giving` held while the log's files are read, but not during the
-// verification or while the logger hears of it. The log's clock is that of `environment`; null: the system's.
+// verification or while the logger hears of it. The log's clock is that of `environment`; null: the
+// system's.
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options, Mutex& giving,
                                 Environment* environment);

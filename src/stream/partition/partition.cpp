@@ -152,7 +152,6 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
   options.reserve_bytes = 16u << 10;
-  options.retention.pin_age = {};  // an idle partition does not move its pin
   // Eviction measures the directory, and would delete more records while space is freed in steps.
   const bool evicts = context_.options.disk.when_full == WhenFull::delete_oldest;
   options.reuse_segments = evicts ? false : context_.options.reuse_segments;
