@@ -131,7 +131,7 @@ void Agent::handle(const std::string& /*from*/, const message::Elect& request,
 void Agent::handle(const std::string& /*from*/, const message::FetchProducers& fetch,
                    const Respond<std::string>& done) {
   const auto partition = replicas_.find(fetch.group);
-  if (!partition) return done({{stream::Errc::not_leader_or_follower}});
+  if (!partition) return done({{stream::Errc::broker_not_available}});
   core_.broker.executor.post([partition, done] {
     auto state = partition->export_producers();
     if (!state) return done({stream::to_status(state.error())});

@@ -86,7 +86,9 @@ bool PartitionState::leads_short_of(std::int64_t offset) const {
 
 Result<std::string> PartitionState::export_producers() const {
   const std::lock_guard lock(mutex_);
-  if (!status().ok() && (!log_ || producers_.is_partial())) return status().error();
+  if (!status().ok() && !log_) return Error(Errc::broker_not_available, "the replica is not open");
+  if (!status().ok() && producers_.is_partial())
+    return Error(Errc::not_leader_or_follower, "the replica has missed batches");
   return producers_.encode(end_);
 }
 
@@ -285,6 +287,8 @@ Result<std::int64_t> PartitionState::restore(const PartitionLog* log) {
   producers_ = {};
   if (start > 0) producers_.reset_sequences();
   if (stored) producers_ = *std::move(stored);
+  // The snapshot does not say where its gap ends.
+  skipped_to_ = producers_.is_partial() ? end() : 0;
   // The snapshot does not say which of its commits are recent.
   if (producers_.has_coordinator_epochs()) holds_.add_commit(start);
   update_charge();

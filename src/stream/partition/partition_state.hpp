@@ -58,6 +58,7 @@ class VARVE_EXPORT PartitionState {
   ReplicaStatus replica_status() const;
   // Whether this replica leads, but does not serve yet or has not reached `offset`.
   bool leads_short_of(std::int64_t offset) const;
+  // Errc::not_leader_or_follower, as in every release, says that this replica has missed batches.
   Result<std::string> export_producers() const;
   // All holds but that of an upload, which is a named pin of the log.
   HoldList list_holds() const;

@@ -157,7 +157,7 @@ void ReplicatedPartition::on_changed(const Replication& now) {
 void ReplicatedPartition::stop_serving(const Status& reason) {
   ++leadership_;
   serve_at_.reset();
-  donors_awaited_.reset();
+  donors_.reset();
   writes_ = Writes::open;
   state().set_status(reason);
   Deferred after;

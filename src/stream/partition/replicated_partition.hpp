@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -48,6 +50,12 @@ class ReplicatedPartition final : public Partition {
   struct Donation {
     ProducerState state{};
     std::int64_t offset = 0;
+  };
+
+  // A new leader's search for such a state.
+  struct Donors {
+    Clock::time_point awaited_until{};  // after that, the answers of a majority are enough
+    std::set<std::string> lacking{};    // the voters that have missed batches too
   };
 
   std::shared_ptr<Self> shared() { return std::static_pointer_cast<Self>(shared_from_this()); }
@@ -133,7 +141,7 @@ class ReplicatedPartition final : public Partition {
   std::int64_t sealed_end_ = 0;  // a snapshot is due once it is applied
   std::optional<Donation> donation_;
   bool donation_requested_ = false;
-  std::optional<std::size_t> donors_awaited_;  // once this leadership has asked its followers
+  std::optional<Donors> donors_;  // once this leadership has asked its followers
   std::atomic<bool> replay_failing_{false};
   bool trimming_ = false;
   std::int64_t trim_to_ = 0;  // deleted_below(), once no restore can undo the deletion

@@ -88,38 +88,46 @@ void ReplicatedPartition::request_donation() {
                           while_open<Result<std::string>>(receive));
 }
 
-// A replica that is elected before it has those sequences would store a retried batch again.
+// A replica that is elected before it has those sequences would store a retried batch again. Silence
+// is no answer, but a healthy majority must be able to go on.
 bool ReplicatedPartition::awaits_donors() {
   if (!state().producers().is_partial() || !ports().fetch_producers ||
       state().replication().members.size() < 2)
     return false;
-  if (!donors_awaited_) ask_followers();
-  if (donors_awaited_ > 0u) return true;
+  if (!donors_) {
+    donors_ = Donors{Clock::now() + donor_wait, {}};
+    ask_followers();
+  }
+  int lacking = 0;
+  int silent = 0;
+  for (const Replication::Member& member : state().replication().members)
+    if (member.votes)
+      ++(member.leads || donors_->lacking.contains(member.address) ? lacking : silent);
+  if (silent > 0 && (silent >= lacking || Clock::now() < donors_->awaited_until)) return true;
   context().log(LogLevel::warn, "producers_incomplete", {{"folder", state().folder()}});
   return false;
 }
 
 void ReplicatedPartition::ask_followers() {
   const auto is_waiting = [leadership = leadership_](const Self& self) {
-    return self.leadership_ == leadership && self.serve_at_ && self.donors_awaited_ > 0u;
+    return self.leadership_ == leadership && self.serve_at_.has_value();
   };
-  const auto receive = [is_waiting](Self& self, const Result<std::string>& snapshot) {
-    if (!is_waiting(self)) return;
-    --*self.donors_awaited_;
-    self.accept_donation(snapshot);
-    self.catch_up();
-  };
-  donors_awaited_ = 0;
   for (const Replication::Member& member : state().replication().members) {
     if (member.leads || !member.votes) continue;
-    ++*donors_awaited_;
+    const auto receive = [is_waiting, from = member.address](Self& self,
+                                                             const Result<std::string>& snapshot) {
+      if (!is_waiting(self) || !self.donors_) return;
+      if (!snapshot && snapshot.error() == Errc::not_leader_or_follower)
+        self.donors_->lacking.insert(from);
+      self.accept_donation(snapshot);
+      self.catch_up();
+    };
     ports().fetch_producers(member.address, id(), topic_id(),
                             while_open<Result<std::string>>(receive));
   }
-  post_after(donor_wait, [is_waiting](Self& self) {
-    if (!is_waiting(self)) return;
-    self.donors_awaited_ = 0;
-    self.catch_up();
+  post_after(replica_retry, [is_waiting](Self& self) {
+    if (is_waiting(self)) self.catch_up();
+    if (is_waiting(self)) self.ask_followers();
   });
 }
 

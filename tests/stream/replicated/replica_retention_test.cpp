@@ -147,13 +147,23 @@ TEST_CASE("replica: one that leads before it has the producers asks its follower
   group.leader();
 
   group.leader_donates = false;
-  group.followers_donate = GENERATE(true, false);
+  const bool all_lack = GENERATE(false, true);
+  group.followers_lack_producers = all_lack;
+  group.followers_donate = all_lack;
   group.start(joiner);
   group.await_applied(joiner, end);
+  // Two followers stay silent for more rounds than a leader waits for a minority.
+  auto released = std::async(std::launch::async, [&] {
+    const bool was_asked =
+        all_lack || comes_true([&] { return group.unanswered_by_followers > 14; });
+    group.followers_donate = true;
+    return was_asked;
+  });
   group.make_leader(joiner);
-  if (group.followers_donate) CHECK(group.produce(idempotent("trimmed", 1, 0)).base_offset == 0);
+  CHECK(released.get());
+  if (!all_lack) CHECK(group.produce(idempotent("trimmed", 1, 0)).base_offset == 0);
   CHECK(group.produce(idempotent("next", 1, 1)).base_offset == end);
-  CHECK((group.events->count("producers_incomplete") == 0) == group.followers_donate);
+  CHECK((group.events->count("producers_incomplete") > 0) == all_lack);
 }
 
 TEST_CASE("replica: a new segment size reopens the replicas", "[stream]") {

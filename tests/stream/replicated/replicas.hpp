@@ -279,6 +279,8 @@ class Replicas {
   // Which replicas answer a request for their producers. The others never reply.
   std::atomic<bool> leader_donates{true};
   std::atomic<bool> followers_donate{true};
+  std::atomic<bool> followers_lack_producers{false};
+  std::atomic<int> unanswered_by_followers{0};
 
  private:
   struct Node {
@@ -330,7 +332,11 @@ class Replicas {
     ports.fetch_producers = [this](const std::string& from, auto&&, auto&&, const auto& done) {
       const auto position = std::find(founders_.begin(), founders_.end(), from) - founders_.begin();
       const auto partition = at(static_cast<std::size_t>(position));
-      if (partition && !(partition->view().status.ok() ? leader_donates : followers_donate)) return;
+      const bool leads = partition && partition->view().status.ok();
+      if (leads && !leader_donates) return;
+      if (partition && !leads && !followers_donate) return void(++unanswered_by_followers);
+      if (partition && !leads && followers_lack_producers)
+        return done(Result<std::string>(Error(Errc::not_leader_or_follower, "missed batches")));
       done(partition ? partition->export_producers()
                      : Result<std::string>(closed_status().error()));
     };
