@@ -1,6 +1,7 @@
-// Tells the diagnosis how logins and authorizations end, for every gateway.
+// Tells the diagnosis how logins, authorizations and the requests of each client end, for every gateway.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -9,14 +10,36 @@
 #include "stream/base/outcomes.hpp"
 #include "varve/auth/acl.hpp"
 #include "varve/auth/principal.hpp"
+#include "varve/stream/observer.hpp"
 
 namespace varve::inline v0::auth {
 
-inline void note_login(stream::Service& service, const std::string& host, bool is_accepted) {
+inline std::size_t key_of_caller(std::string_view host, std::string_view user,
+                                 std::string_view client_id = {}) {
+  const std::hash<std::string_view> hash;
+  return hash(host) + 3 * hash(user) + 5 * hash(client_id);
+}
+
+// `user` is the one whose password the client offers, if any. An empty `refusal` is a success.
+inline void note_login(stream::Service& service, std::string_view host, std::string_view user,
+                       std::string_view refusal) {
   stream::Outcomes* const outcomes = service.direct().outcomes();
-  if (outcomes == nullptr || (is_accepted && !outcomes->has_refusals())) return;
-  outcomes->note_client("logins", {}, std::hash<std::string>()(host),
-                        is_accepted ? "" : "a wrong password or token");
+  if (outcomes == nullptr || (refusal.empty() && !outcomes->has_refusals())) return;
+  outcomes->note_client("logins", {}, key_of_caller(host, user), refusal);
+}
+
+// A partition cannot tell its clients apart, and does not see what a gateway refuses itself.
+inline void note_answer(stream::Service& service, const Principal& principal,
+                        stream::CompletedRequest::Kind kind, std::string_view topic,
+                        stream::Errc code, std::string_view client_id = {}) {
+  using Kind = stream::CompletedRequest::Kind;
+  stream::Outcomes* const outcomes = service.direct().outcomes();
+  if (outcomes == nullptr || kind == Kind::other) return;
+  if (code == stream::Errc::none && !outcomes->has_refusals()) return;
+  // A malformed read is that of a person, such as a search.
+  if (kind == Kind::consume && code == stream::Errc::invalid_request) return;
+  outcomes->note_answer(kind == Kind::produce ? stream::work::appends : stream::work::reads, topic,
+                        key_of_caller(principal.host, principal.name, client_id), code);
 }
 
 // Only what a producer or a consumer needs counts: tools try the other operations, and do without.

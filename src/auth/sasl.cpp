@@ -12,11 +12,16 @@ namespace varve::inline v0::auth {
 namespace {
 
 constexpr std::size_t sasl_message_bytes_max = 4096;
-constexpr std::string_view wrong_password = "invalid user name or password";
 constexpr std::string_view malformed = "malformed or unexpected SASL message";
 
 SaslStep failed(std::string_view why) {
   return {SaslStep::Status::failure, {}, {}, "Authentication failed: " + std::string(why)};
+}
+
+SaslStep wrong_password_of(std::string user) {
+  SaslStep step = failed("invalid user name or password");
+  step.claimed_user = std::move(user);
+  return step;
 }
 
 SaslStep succeeded(std::string reply, Principal who) {
@@ -38,7 +43,7 @@ struct SaslExchange::Impl {
     auto report = [done = std::move(done),
                    who = access->principal_of(std::string(user), host)](PasswordCheck result) {
       if (result == PasswordCheck::accepted) return done(succeeded({}, who));
-      if (result == PasswordCheck::rejected) return done(failed(wrong_password));
+      if (result == PasswordCheck::rejected) return done(wrong_password_of(who.name));
       done({SaslStep::Status::busy, {}, {}, "too many logins are in progress"});
     };
     access->check_password(user, message.substr(second + 1), host, std::move(report));
@@ -67,7 +72,8 @@ struct SaslExchange::Impl {
     if (scram.has_started()) {
       Principal who = access->principal_of(scram.user(), host);
       auto reply = scram.last(message);
-      return reply ? succeeded(*std::move(reply), std::move(who)) : failed(wrong_password);
+      if (!reply) return wrong_password_of(std::move(who.name));
+      return succeeded(*std::move(reply), std::move(who));
     }
     auto reply = scram.first(message);
     if (!reply) return failed(malformed);

@@ -58,6 +58,13 @@ class Caller {
   bool needs_login() const { return lacks_certificate() || security_.needs_login(principal); }
   bool is_revoked() const { return security_.is_revoked(principal); }
 
+  // Tells the diagnosis how a request has ended.
+  void note_answer(stream::CompletedRequest::Kind kind, std::string_view topic,
+                   stream::Errc code) const {
+    if (code == stream::Errc::none || !needs_login())
+      auth::note_answer(service_, principal, kind, topic, code);
+  }
+
   // Checks the password, and becomes that user if it is accepted. `call` owns this object, and its
   // then() runs `next` as one of its steps.
   template <class Call>
@@ -67,7 +74,8 @@ class Caller {
                     next = std::move(next)](auth::PasswordCheck check) {
       if (check == auth::PasswordCheck::accepted) principal = who;
       if (check != auth::PasswordCheck::busy)
-        auth::note_login(service_, principal.host, check == auth::PasswordCheck::accepted);
+        auth::note_login(service_, who.host, who.name,
+                         check == auth::PasswordCheck::accepted ? "" : "a wrong password");
       next(check);
     };
     security_.access->check_password(user, password, principal.host,

@@ -43,6 +43,15 @@ constexpr std::array<std::string_view, 17> error_names{
     "ABORTED",   "OUT_OF_RANGE",   "UNIMPLEMENTED",     "INTERNAL",           "UNAVAILABLE",
     "DATA_LOSS", "UNAUTHENTICATED"};
 
+// Nothing if it is neither a success nor a mistake in the request.
+std::optional<stream::Errc> outcome_of_code(grpc_status_code code) {
+  if (code == GRPC_STATUS_OK) return stream::Errc::none;
+  if (code == GRPC_STATUS_NOT_FOUND) return stream::Errc::unknown_topic_or_partition;
+  if (code == GRPC_STATUS_OUT_OF_RANGE) return stream::Errc::offset_out_of_range;
+  if (code == GRPC_STATUS_INVALID_ARGUMENT) return stream::Errc::invalid_request;
+  return std::nullopt;
+}
+
 // Splits "ipv4:127.0.0.1:5000" or "ipv6:%5B::1%5D:5000".
 net::HostPort parse_peer(std::string_view peer) {
   peer.remove_prefix(peer.find(':') + 1);
@@ -199,6 +208,8 @@ class Reactor final : public Call,
         detail::ThreadRole::service);  // stop() waits for this thread
     const auto now = SteadyClock::now();
     const auto latency = now - std::exchange(started_, now);
+    if (const auto outcome = outcome_of_code(code))
+      detail::guarded([&] { caller.note_answer(method.kind, first_topic, *outcome); });
     if (const auto& observer = context.options.observer)
       observer->completed({.gateway = "grpc",
                            .operation = method.name(),

@@ -1,10 +1,25 @@
 #include "http/call.hpp"
 
+#include <optional>
+
 #include <fmt/format.h>
 
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {
+namespace {
+
+// Nothing if it is neither a success nor a mistake in the request.
+std::optional<stream::Errc> outcome_of_status(unsigned status) {
+  if (status >= 200 && status < 300) return stream::Errc::none;
+  if (status == 404) return stream::Errc::unknown_topic_or_partition;
+  if (status == 413) return stream::Errc::message_too_large;
+  if (status == 416) return stream::Errc::offset_out_of_range;
+  if (status == 400 || status == 415) return stream::Errc::invalid_request;
+  return std::nullopt;
+}
+
+}  // namespace
 
 Call::Call(Context& context, auth::Principal who)
     : caller(*context.service, context.security, *context.request_rates, std::move(who)),
@@ -104,6 +119,8 @@ stream::TopicPtr Call::existing_topic(std::string_view topic) const {
 void Call::finish(unsigned status, std::size_t response_bytes) {
   if (std::exchange(finished_, true)) return;
   lease_.reset();
+  if (const auto code = outcome_of_status(status))
+    caller.note_answer(request_kind, topic_name, *code);
   const auto took = SteadyClock::now() - started_;
   if (context_.observer) {
     const std::string error = status < 400 ? "" : std::to_string(status);

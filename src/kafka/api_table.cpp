@@ -28,7 +28,8 @@ void refuse_skimmed(Call& call, wire::ProduceRequest& request, wire::ProduceResp
                   call.buffer()->skimmed_size, call.context().options.limits.request_bytes_max);
   if (request.acks == 0) call.outcome = {.respond = false, .disconnect = why};
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::write),
-                     [&](const auto& /*topic*/, const auto& /*partition*/, auto& answer) {
+                     [&](const auto& topic, const auto& /*partition*/, auto& answer) {
+                       call.note_append(topic, Code::message_too_large);
                        set_status(answer, {Code::message_too_large, why});
                      });
 }

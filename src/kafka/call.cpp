@@ -77,6 +77,12 @@ bool Call::allows(auth::Operation operation, auth::ResourceType type, std::strin
   return context().options.security.allows(session().principal, operation, type, name);
 }
 
+void Call::note_append(std::string_view topic, wire::Code code) const {
+  const auto& id = header().client_id;
+  auth::note_answer(service(), session().principal, stream::CompletedRequest::Kind::produce, topic,
+                    code, id ? std::string_view(*id) : std::string_view());
+}
+
 wire::Code Call::authorize(auth::Operation operation, auth::ResourceType type,
                            std::string_view name) const {
   const bool is_allowed = allows(operation, type, name);

@@ -96,6 +96,8 @@ class Call : public std::enable_shared_from_this<Call> {
   wire::Code authorize(auth::Operation operation, auth::ResourceType type,
                        std::string_view name) const;
   wire::Code authorize_cluster(auth::Operation operation) const;
+  // Tells the diagnosis how an append of this client has ended.
+  void note_append(std::string_view topic, wire::Code code) const;
   // Kafka's bit set of authorized operations.
   std::int32_t operations(auth::ResourceType type, std::string_view name) const;
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "auth/access_outcomes.hpp"
 #include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/groups.hpp"
 #include "kafka/wire/records.hpp"
@@ -357,8 +358,10 @@ std::shared_ptr<Call> Connection::decode(std::shared_ptr<RequestBuffer> buffer) 
   const ApiEntry* entry = find_api(header->key);
   if (entry == nullptr) return refuse(fmt::format("API key {} is not supported", header->key));
   const wire::Api& api = entry->api;
-  if (needs_login() && !is_allowed_before_login(api.key))
+  if (needs_login() && !is_allowed_before_login(api.key)) {
+    auth::note_login(*context_.service, session_->principal.host, "", "no login at all");
     return refuse(fmt::format("{} was sent before login; configure SASL in the client", api.name));
+  }
   if (session_->expiry && *session_->expiry < SteadyClock::now() &&
       !is_allowed_before_login(api.key)) {
     context_.reporter.session_expired();

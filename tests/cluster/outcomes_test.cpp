@@ -85,6 +85,27 @@ TEST_CASE("outcomes: a client's own mistakes are a finding if it never succeeds"
   CHECK(reported_by(outcomes).empty());
 }
 
+TEST_CASE("outcomes: other clients do not hide one whose appends all fail", "[health]") {
+  const stream::Context context{{}, stream::make_memory_volume(), {}, {}, {}, {}};
+  Outcomes& outcomes = *context.outcomes;
+  for (int second = 0; second < 17; ++second) {
+    outcomes.note_answer(stream::work::appends, "t", 1, stream::Errc::message_too_large);
+    outcomes.note_answer(stream::work::appends, "u", 1, stream::Errc::not_leader_or_follower);
+    for (std::size_t other = 2; other < 100; ++other)
+      outcomes.note_answer(stream::work::appends, "t", other, stream::Errc::none);
+    succeed_append(outcomes);
+    std::this_thread::sleep_for(1s);
+    outcomes.review(context);
+  }
+  REQUIRE(reported_by(outcomes).size() == 1);
+  CHECK(reported_by(outcomes).at(0).check == "client-failing");
+  CHECK(reported_by(outcomes).at(0).scope.topic == "t");
+  outcomes.note_answer(stream::work::appends, "t", 1, stream::Errc::none);
+  CHECK(reported_by(outcomes).empty());
+  outcomes.review(context);
+  CHECK(!outcomes.has_refusals());
+}
+
 TEST_CASE("outcomes: a member that can never commit is a finding, and rebalances are none",
           "[health]") {
   const stream::Context context{{}, stream::make_memory_volume(), {}, {}, {}, {}};

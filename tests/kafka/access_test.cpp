@@ -3,6 +3,8 @@
 #include <set>
 
 #include "kafka/rig.hpp"
+#include "stream/api/service.hpp"
+#include "stream/base/outcomes.hpp"
 
 namespace varve::test {
 namespace {
@@ -68,6 +70,24 @@ TEST_CASE("kafka access: the offsets topic needs its own ACL") {
   CHECK(errors_of(guest.call(fetch, 12)) == std::vector{29});
   rig.allow(Operation::read, ResourceType::topic, name);
   CHECK(errors_of(guest.call(fetch, 12)).empty());
+}
+
+TEST_CASE("kafka access: the diagnosis learns of requests that reach no partition") {
+  SecuredRig rig;
+  const stream::Outcomes& outcomes = *rig.broker.service()->direct().outcomes();
+  KafkaClient client(rig.server);
+  SECTION("no login") {
+    CHECK(!outcomes.has_refusals());
+    client.send(wire::MetadataRequest{});
+    CHECK(client.is_disconnected());
+  }
+  SECTION("an append with invalid acks") {
+    REQUIRE(log_in(client, "admin") == Code::none);
+    CHECK(!outcomes.has_refusals());
+    const stream::Buffer batch = batch_of("value");
+    CHECK(errors_of(client.call(produce_of(batch, 2, "x"), 9)) == std::vector{21});
+  }
+  CHECK(outcomes.has_refusals());
 }
 
 TEST_CASE("kafka access: every API needs a login and checks ACLs") {

@@ -28,6 +28,7 @@ struct SaslStep {
   Principal principal{};
   std::string error{};  // safe to send and to log: the same for unknown users and wrong passwords
   std::optional<std::chrono::milliseconds> lifetime{};  // after a success: until the token expires
+  std::string claimed_user{};  // after a wrong password: the name that was sent, which is unchecked
 };
 
 // Use it from one thread at a time.

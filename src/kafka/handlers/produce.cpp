@@ -44,6 +44,15 @@ void report_unacknowledged(Call& call, Code error) {
       fmt::format("a Produce request with acks=0 failed with error {}", static_cast<int>(error));
 }
 
+void report_produced(Call& call, const wire::ProduceResponse& response) {
+  for (const auto& topic : response.topics) {
+    for (const auto& answer : topic.partitions) {
+      report_unacknowledged(call, answer.error);
+      call.note_append(topic.name, answer.error);
+    }
+  }
+}
+
 void set_produced(const Call& call, ProduceAnswer& answer, stream::ProduceResult result) {
   set_status(answer, std::move(result.status));
   answer.error = answer.error == Code::producer_fenced
@@ -64,10 +73,8 @@ class Appends : public std::enable_shared_from_this<Appends> {
       : call_(call),
         mailbox_(call.context().mailbox),
         unused_from_(call.buffer()->data.get()),
-        finished_(call.then<std::monostate>([&call, &response](std::monostate) {
-          for (const auto& topic : response.topics)
-            for (const auto& answer : topic.partitions) report_unacknowledged(call, answer.error);
-        })) {}
+        finished_(call.then<std::monostate>(
+            [&call, &response](std::monostate) { report_produced(call, response); })) {}
 
   // Call it in the order of the batches in the request.
   void start(stream::ProduceRequest request, ProduceAnswer& answer) {

@@ -10,7 +10,9 @@ namespace {
 void begin_sasl_session(Call& call, wire::SaslAuthenticateResponse& response, auth::SaslStep step) {
   Session& session = call.session();
   call.context().reporter.logged_in(session.expiry.has_value());
-  auth::note_login(call.service(), session.principal.host, true);
+  const bool has_token = session.mechanism == auth::Mechanism::oauth_bearer;
+  auth::note_login(call.service(), session.principal.host,
+                   has_token ? std::string_view() : step.principal.name, "");
   session.principal = std::move(step.principal);
   if (const auto limit = call.context().options.limits.session_lifetime_max; limit.count() > 0)
     step.lifetime = std::min(step.lifetime.value_or(limit), limit);
@@ -41,7 +43,8 @@ void finish_sasl_step(Call& call, wire::SaslAuthenticateResponse& response, auth
     call.outcome = {.respond = false, .disconnect = std::move(step.error)};
     return;
   }
-  auth::note_login(call.service(), session.principal.host, false);
+  auth::note_login(call.service(), session.principal.host, step.claimed_user,
+                   "a wrong password or token");
   reporter.login_failed(session.principal.host, step.error);
   set_status(response, {wire::code::sasl_authentication_failed, std::move(step.error)});
   call.outcome.disconnect.emplace();  // already reported
@@ -66,6 +69,7 @@ void handle(Call& call, wire::SaslHandshakeRequest& request,
     response.mechanisms.emplace_back(to_text(offered));
   const auto mechanism = auth::parse_mechanism(request.mechanism);
   if (!mechanism || std::ranges::count(mechanisms, *mechanism) == 0) {
+    auth::note_login(call.service(), session.principal.host, "", "a mechanism that is not enabled");
     response.error = wire::code::unsupported_sasl_mechanism;
     call.outcome.disconnect = "the client asked for a SASL mechanism that is not enabled";
     return;

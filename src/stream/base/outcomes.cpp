@@ -1,6 +1,7 @@
 #include "stream/base/outcomes.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -37,6 +38,12 @@ std::string place_of(const FindingScope& scope, std::size_t partitions) {
     place = " in " + some_partitions(partitions, {scope.topic, scope.partition});
   if (!scope.group.empty()) place += fmt::format(" for group '{}'", scope.group);
   return place;
+}
+
+std::uint64_t streak_bit(const FindingScope& scope, std::size_t client) {
+  const std::size_t sum =
+      std::hash<std::string>()(scope.topic) + static_cast<std::size_t>(scope.partition) + client;
+  return std::uint64_t{1} << (sum % 64);
 }
 
 Millis age_at(Clock::time_point now, Clock::time_point began) {
@@ -104,7 +111,7 @@ std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScop
 
 void Outcomes::end(Attempt& attempt, Errc code, std::string_view message, Role role) noexcept {
   attempt.stop_waiting();
-  if (code == Errc::none && !has_failures_ && !has_refusals_) return;
+  if (code == Errc::none && !has_failures_ && !has_refusals()) return;
   (void)detail::guarded([&] {
     record(attempt.work_, {attempt.scope_, attempt.source_}, code, message, role, attempt.began_);
     if (attempt.parts_.empty()) attempt.add_part(attempt.source_);
@@ -122,7 +129,7 @@ void Outcomes::note(const Work& kind, const FindingScope& scope, const Status& s
 
 void Outcomes::note(const Work& kind, const TopicPartition& of, const Status& status,
                     Role role) noexcept {
-  if (status.ok() && !has_failures_ && !has_refusals_) return;
+  if (status.ok() && !has_failures_ && !has_refusals()) return;
   (void)detail::guarded([&] {
     const RunKey key{{of.topic, of.partition}, 0};
     record(kind, key, status.code, status.message, role, Clock::now());
@@ -139,9 +146,16 @@ void Outcomes::record_streak(const Work& kind, const FindingScope& scope, std::s
     note_client(kind.name, scope, source, to_text(code));
 }
 
+void Outcomes::note_answer(const Work& kind, std::string_view topic, std::size_t client,
+                           Errc code) noexcept {
+  (void)detail::guarded(
+      [&] { record_streak(kind, {std::string(topic.substr(0, 255))}, client, code, Role::owner); });
+}
+
 void Outcomes::note_client(std::string_view name, const FindingScope& scope, std::size_t client,
                            std::string_view refusal) noexcept {
-  if (refusal.empty() && !has_refusals_) return;
+  const std::uint64_t bit = streak_bit(scope, client);
+  if (refusal.empty() && (streak_bits_ & bit) == 0) return;
   (void)detail::guarded([&] {
     const StreakKey key{name, scope, client};
     const Clock::time_point now = Clock::now();
@@ -154,8 +168,8 @@ void Outcomes::note_client(std::string_view name, const FindingScope& scope, std
       ++streak.count;
       streak.longest_gap =
           std::max(streak.longest_gap, now - std::exchange(streak.refused_at, now));
+      streak_bits_ |= bit;
     }
-    has_refusals_ = !streaks_.empty();
   });
 }
 
@@ -343,7 +357,9 @@ void Outcomes::drop_old_runs() {
     const bool is_commit = std::get<0>(one.first) == work::commits.name;
     return now > one.second.refused_at + (is_commit ? commit_streak_lifetime : run_lifetime);
   });
-  has_refusals_ = !streaks_.empty();
+  std::uint64_t bits = 0;
+  for (const auto& [key, streak] : streaks_) bits |= streak_bit(std::get<1>(key), std::get<2>(key));
+  streak_bits_ = bits;
 }
 
 void Outcomes::review(const Context& context) {

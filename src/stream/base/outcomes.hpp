@@ -90,7 +90,11 @@ class VARVE_EXPORT Outcomes {
   // `refusal` is a success, which need only be told while has_refusals().
   void note_client(std::string_view name, const FindingScope& scope, std::size_t client,
                    std::string_view refusal) noexcept;
-  bool has_refusals() const noexcept { return has_refusals_; }
+  // The same for a gateway's answer about a topic. A code that is no mistake of the client's does
+  // not count.
+  void note_answer(const Work& kind, std::string_view topic, std::size_t client,
+                   Errc code) noexcept;
+  bool has_refusals() const noexcept { return streak_bits_ != 0; }
 
   void report(Findings& all) const;
   // Another finding explains this one of report(), which then ends together with it.
@@ -156,7 +160,8 @@ class VARVE_EXPORT Outcomes {
   std::map<std::string, Failures, std::less<>> failures_;  // by the name of the Work
   std::atomic<bool> has_failures_{false};
   std::map<StreakKey, Streak> streaks_;
-  std::atomic<bool> has_refusals_{false};
+  // Has the bit of each streak, so that the successes of most other clients need no lock.
+  std::atomic<std::uint64_t> streak_bits_{0};
 
   // For review().
   std::set<std::pair<std::string, FindingScope>> logged_;
