@@ -73,8 +73,8 @@ std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
 // Whoever holds a record against retention may have an older value of its key, and needs the
 // tombstone. A reader that is newer than this call has none, because an earlier pass removed it.
 // A result below `enough` may be too high.
-std::uint64_t Cleaner::pinned_offset(std::uint64_t enough) const {
-  const auto holds = with_pin_holds({}, core_, pins_, core_.clock.read(), enough);
+std::uint64_t Cleaner::pinned_offset(LogTime time, std::uint64_t enough) const {
+  const auto holds = with_pin_holds({}, core_, pins_, time, enough);
   return holds ? limit(Deletion::retention, *holds).offset : 0;  // an unreadable pin may hold any
 }
 
@@ -192,10 +192,11 @@ bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> al
   if ((!how.expire_when_idle && !core_.room.is_log_full()) || allowed.empty() ||
       cleaned <= allowed.front().base_offset || allowed.back().end_offset < cleaned)
     return false;
-  const auto wait = expiry_.wait(how.delete_retention, core_.clock.read().expiry_ms);
+  const LogTime time = core_.clock.read();
+  const auto wait = expiry_.wait(how.delete_retention, time.expiry_ms);
   if (wait && wait->count() > 0) be_called_in(next, *wait);
   if (!wait || wait->count() > 0) return false;
-  if (!first_held_ || pinned_offset(*first_held_ + 1) > *first_held_) return true;
+  if (!first_held_ || pinned_offset(time, *first_held_ + 1) > *first_held_) return true;
   be_called_in(next, std::chrono::seconds(1));  // nothing wakes this when a pin moves
   return false;
 }
@@ -245,7 +246,8 @@ Result<std::optional<CompactionReport>> Cleaner::compact_once(const Goal& goal) 
 Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<SegmentMeta> sealed) {
   const auto begin = std::chrono::steady_clock::now();
   Compactor compactor(core_, std::move(sealed), {core_.cleaned.load(), left_alone_from_}, goal.how,
-                      pinned_offset(), goal.pace, goal.progress);
+                      goal.pace, goal.progress);
+  compactor.hold_tombstones(pinned_offset(compactor.time()));
   VARVE_TRY(compactor.plan(/*may_spill=*/!goal.dry_run));
   CompactionReport report = compactor.report();
   if (goal.dry_run) return report;

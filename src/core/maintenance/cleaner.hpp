@@ -58,7 +58,7 @@ class Cleaner {
   };
   std::span<const SegmentMeta> compactable(const Compaction& how,
                                            std::span<const SegmentMeta> sealed) const;
-  std::uint64_t pinned_offset(std::uint64_t enough = 0) const;
+  std::uint64_t pinned_offset(LogTime time, std::uint64_t enough = 0) const;
   bool has_expired(const Compaction& how, std::span<const SegmentMeta> allowed, Deadline& next)
       VARVE_REQUIRES(versions_.locks.compaction);
   Result<std::optional<CompactionReport>> compact_once(const Goal& goal)

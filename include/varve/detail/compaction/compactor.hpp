@@ -80,9 +80,15 @@ class Compactor {
   };
 
   // `sealed`: all segments that may be compacted, from the log's first one on. `core` and
-  // `progress` outlive it. The tombstones from `pinned` on stay.
+  // `progress` outlive it.
   Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done, const Compaction& how,
-            std::uint64_t pinned, Pace pace, const Progress& progress);
+            Pace pace, const Progress& progress);
+
+  // The time of this pass.
+  LogTime time() const noexcept { return time_; }
+
+  // Keeps the tombstones from that offset on. Call it before plan().
+  void hold_tombstones(std::uint64_t from) noexcept { judge_.hold_tombstones(from); }
 
   // Looks at all segments and decides. Changes nothing. `may_spill`: it may use temporary files.
   Result<void> plan(bool may_spill = false);
@@ -171,8 +177,7 @@ class Compactor {
 };
 
 inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done,
-                            const Compaction& how, std::uint64_t pinned, Pace pace,
-                            const Progress& progress)
+                            const Compaction& how, Pace pace, const Progress& progress)
     : core_(core),
       sealed_(std::move(sealed)),
       cleaned_(done.cleaned),
@@ -182,7 +187,6 @@ inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, cons
       progress_(progress),
       time_(core.clock.read()),
       judge_(how_, core.options.codecs, core.options.cipher.get(), time_) {
-  judge_.hold_tombstones(pinned);
   if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
     // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
     cleaned_ = 0;
@@ -525,7 +529,8 @@ inline Result<CompactionReport> preview_compaction(LogCore& core,
   const Compaction how = core.policies.compaction_or_defaults();
   const auto allowed = below_limit(how, sealed);
   Compactor compactor(core, {allowed.begin(), allowed.end()}, {.cleaned = core.cleaned.load()}, how,
-                      pinned, Pace::free, progress);
+                      Pace::free, progress);
+  compactor.hold_tombstones(pinned);
   VARVE_TRY(compactor.plan());
   CompactionReport report = compactor.report();
   report.dry_run = true;
