@@ -42,6 +42,15 @@ inline void note_answer(stream::Service& service, const Principal& principal,
                         key_of_caller(principal.host, principal.name, client_id), code);
 }
 
+// A Kafka client sends nothing else until it finds its topic.
+inline void note_topic_lookup(stream::Service& service, const Principal& principal,
+                              std::string_view topic, stream::Errc code) {
+  static constexpr stream::Work lookups{"lookups"};
+  stream::Outcomes* const outcomes = service.direct().outcomes();
+  if (outcomes == nullptr || (code == stream::Errc::none && !outcomes->has_refusals())) return;
+  outcomes->note_answer(lookups, topic, key_of_caller(principal.host, principal.name), code);
+}
+
 // Only what a producer or a consumer needs counts: tools try the other operations, and do without.
 inline void note_access(stream::Service& service, const Principal& principal, Operation operation,
                         ResourceType type, std::string_view name, bool is_allowed) {

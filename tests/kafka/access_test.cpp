@@ -81,6 +81,17 @@ TEST_CASE("kafka access: the diagnosis learns of requests that reach no partitio
     client.send(wire::MetadataRequest{});
     CHECK(client.is_disconnected());
   }
+  SECTION("a topic that it may write, but not create") {
+    rig.allow(Operation::write, ResourceType::topic, "missing");
+    REQUIRE(log_in(client, "guest") == Code::none);
+    wire::MetadataRequest request;
+    request.topics.emplace().emplace_back().name = "missing";
+    request.allow_creation = false;
+    CHECK(client.call(request).topics.at(0).error != Code::none);
+    CHECK(!outcomes.has_refusals());
+    request.allow_creation = true;
+    CHECK(client.call(request).topics.at(0).error != Code::none);
+  }
   SECTION("an append with invalid acks") {
     REQUIRE(log_in(client, "admin") == Code::none);
     CHECK(!outcomes.has_refusals());

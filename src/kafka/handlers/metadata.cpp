@@ -1,6 +1,7 @@
 // Requests by which clients discover the APIs and the topics.
 #include <algorithm>
 
+#include "auth/access_outcomes.hpp"
 #include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/features.hpp"
 #include "kafka/handlers/support.hpp"
@@ -78,13 +79,19 @@ void describe_topic_by_name(Call& call, const Brokers& brokers,
   entry.name = name;
   entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
   if (entry.error != Code::none) return;
-  if (const stream::TopicPtr topic = find_readable_topic(call, name))
+  if (const stream::TopicPtr topic = find_readable_topic(call, name)) {
+    auth::note_topic_lookup(call.service(), call.session().principal, name, Code::none);
     return describe_topic(call, brokers, request, *topic, entry);
+  }
 
   const bool create = request.allow_creation && call.service().options().auto_create_topics;
   entry.error =
       first_error(stream::check_topic_name(name).code,
                   create ? authorize_creation(call, name) : Code::unknown_topic_or_partition);
+  // A tool that only asks whether the topic exists allows no creation.
+  if (entry.error != Code::none && request.allow_creation)
+    auth::note_topic_lookup(call.service(), call.session().principal, name,
+                            Code::unknown_topic_or_partition);
   if (entry.error != Code::none) return;
   audit_of(call).resolve_topic(
       name, call.then<stream::TopicResult>([&call, brokers, &request,
