@@ -251,8 +251,9 @@ struct Options {
   // larger value absorbs longer bursts of Ack::os appends that are faster than the disk.
   std::uint64_t backlog_bytes_max = 128u << 20;
 
-  // How many bytes the unfinished calls of Log::append_async and sync_async may hold; one call
-  // always may. Beyond that, they fail with EAGAIN. A call counts for its records and about 250 bytes more.
+  // How many bytes the unfinished calls of Log::append_async may hold; one call always may. Beyond
+  // that, it fails with EAGAIN. A call counts for its records and about 250 bytes more. The calls of
+  // sync_async have a separate limit of the same size.
   std::uint64_t async_bytes_max = 16u << 20;
 
   // Stores each append in a frame of its own, so that Reader::at_batch_end and Reader::next_batch
@@ -297,9 +298,9 @@ struct Options {
   std::chrono::milliseconds open_timeout{0};
 
   // Deletes the sealed segments that all named readers (Log::open_reader) and all pins have passed,
-  // and on a full disk the active one too. Without a named reader or named pin it deletes nothing.
-  // Deletion follows a commit at once, or within a second if another process made it. Implies
-  // `reader_pins`.
+  // and on a full disk the active one too. Without a named reader or named pin it deletes nothing,
+  // and a pin whose name begins with `varve.archive` is not enough. Deletion follows a commit at
+  // once, or within a second if another process made it. Implies `reader_pins`.
   bool delete_consumed = false;
 
   // Whether the space of deleted records is reused for new segments or freed in small steps, so that
