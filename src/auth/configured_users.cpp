@@ -110,6 +110,19 @@ Result<void> AccessControl::Impl::delete_unconfigured(ConfiguredUsers& done) {
   return {};
 }
 
+Result<void> AccessControl::remember_external_identities() {
+  if (has_had_external_identities()) return {};
+  return store_values(*impl_->service,
+                      {{std::string(stored::enforced_identity_key), stored::acl_value()}},
+                      stored::enforced_space);
+}
+
+bool AccessControl::has_had_external_identities() const {
+  return impl_->service->catalog()
+      .value(stored::enforced_space, stored::enforced_identity_key)
+      .has_value();
+}
+
 Result<ConfiguredUsers> AccessControl::store_configuration() {
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());

@@ -18,6 +18,7 @@ inline constexpr std::string_view decoy_key_name = "decoy-key";  // stored with 
 // Earlier releases refuse unknown keys of `space`, but ignore these spaces.
 inline constexpr std::string_view enforced_space = "enforced";
 inline constexpr std::string_view enforced_acls_key = "acls";
+inline constexpr std::string_view enforced_identity_key = "identity";
 inline constexpr std::string_view configured_space = "configured-users";
 
 std::string user_key(std::string_view user);

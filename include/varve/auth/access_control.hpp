@@ -92,6 +92,11 @@ class VARVE_EXPORT AccessControl {
   // Whether a user is configured or was ever stored. Deleting the last one does not reset it.
   bool requires_login() const;
 
+  // Durably notes that clients need a token or a certificate, of which nothing else is stored. A
+  // later start without those settings can then be refused. Errors: those of storing a user.
+  Result<void> remember_external_identities();
+  bool has_had_external_identities() const;
+
   // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes a few
   // microseconds, and `done` is called before this returns. Otherwise the password is hashed, and
   // `done` called, on a thread of this object; `host` is the client's address, by which clients

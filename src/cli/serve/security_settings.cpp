@@ -194,6 +194,10 @@ Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
   return security;
 }
 
+bool SecuritySettings::uses_external_identities() const {
+  return uses_oauth() || listener_.client_certificates == auth::ClientCertificates::required;
+}
+
 // Super users are not stored, so without them the administrator would be locked out. Release 0.5 did
 // not store that it enforced ACLs, so users alone are a reason for doubt too.
 Result<void> SecuritySettings::check_stored(const auth::AccessControl& access) const {
@@ -206,11 +210,17 @@ Result<void> SecuritySettings::check_stored(const auth::AccessControl& access) c
     return Error(Errc::invalid_argument,
                  "this broker has users, but no security setting is given; repeat "
                  "--admin-password-file or auth.users, or set auth.acls");
+  if (!mechanisms_ && !uses_external_identities() && access.has_had_external_identities())
+    return Error(Errc::invalid_argument,
+                 "this broker has required tokens or client certificates, but no security setting "
+                 "is given; repeat those settings, or set auth.mechanisms=[] to open it");
   return {};
 }
 
 Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& logger) const {
   if (auto checked = check_stored(access); !checked) return checked;
+  // A full disk must not stop the start, and the next one tries again.
+  if (uses_external_identities()) static_cast<void>(access.remember_external_identities());
   const auto changes = access.store_configuration();
   if (!changes) return changes.error();
   audit_configured(logger, "set_credential", changes->stored);

@@ -43,6 +43,7 @@ class SecuritySettings {
   void declare_users(Settings& settings);
   bool uses_oauth() const noexcept;
   Result<void> check_users(const Settings& settings) const;
+  bool uses_external_identities() const;
   Result<void> check_stored(const auth::AccessControl& access) const;
 
   auth::ListenerSecurity listener_;

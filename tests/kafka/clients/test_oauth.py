@@ -71,6 +71,16 @@ class OAuth(unittest.TestCase):
     def await_event(self, words, event="security_warning"):
         wait_until(lambda: words in str(self.server.events(event)), words)
 
+    def test_a_restart_without_the_issuer_does_not_open_the_broker(self):
+        self.serve()
+        self.server.stop()
+        self.server.settings = {}
+        with self.assertRaisesRegex(RuntimeError, "has required tokens or client certificates"):
+            self.server.start()
+        self.server.settings = {"auth.mechanisms": "[]"}
+        self.server.start()
+        self.assertTrue(self.link().is_served())
+
     def client(self):
         return {"security.protocol": "SASL_PLAINTEXT", **self.issuer.client_settings}
 
