@@ -19,17 +19,17 @@ inline constexpr std::size_t named_pins_max = 4096;  // in one log
 
 // Log::pin(name, offset) stores a named pin. On return the pin and all records below it are durable;
 // this takes two syncs. Moving a pin needs no free disk space. It protects what a Pin protects.
-// Snapshots include it. In a replicated log it belongs to this replica only; a named reader
-// (Log::open_reader) holds records on all replicas, and suits a consumer's position better.
+// Snapshots include it. A replica creates one only with PinOptions::this_replica_only; a named
+// reader (Log::open_reader) holds records on all replicas.
 //
 // With Options::reader_pins, one read-only log at a time may use each name. It syncs no records: if
 // a crash or truncate_suffix removes some, the pin moves back. So does an offset that a Reader of
 // that log may have reached before a truncation, until the Reader seeks or is destroyed.
 //
 // Errors: Errc::invalid_argument (the name is empty, longer than pin_name_bytes_max or has control
-// characters, or there are named_pins_max pins), Errc::offset_out_of_range outside
-// [start_offset(), high_watermark()], Errc::timed_out (a read-only log's writer is stalled),
-// Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+// characters, there are named_pins_max pins, or the log is a replica), Errc::offset_out_of_range
+// outside [start_offset(), high_watermark()], Errc::timed_out (a read-only log's writer is
+// stalled), Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
 //
 // A NamedPin is a copy of what is stored: destroying or changing it does not affect the log.
 struct NamedPin {
@@ -49,6 +49,10 @@ struct PinOptions {
   // it makes it effective again. Zero: never. nullopt: never for a new pin, unchanged for an
   // existing one.
   std::optional<std::chrono::milliseconds> expire_after{};
+
+  // Lets a replica create the pin, although the other replicas do not know it. If this replica
+  // falls behind their start, it loses the pinned records. Ignored without replication.
+  bool this_replica_only = false;
 };
 
 // Protects the records from an offset on against the log's Retention, checkpoints and the removal

@@ -18,7 +18,7 @@ class PinJournal {
   Result<NamedPin> pin(Log& log, const std::string& name, Offset offset) {
     Pins next = current_;
     next[name] = offset.value;
-    return change(next, [&] { return log.pin(name, offset); });
+    return change(next, [&] { return log.pin(name, offset, {.this_replica_only = true}); });
   }
 
   Result<void> unpin(Log& log, const std::string& name) {

@@ -211,7 +211,8 @@ TEST_CASE("named pins: a replica keeps its own", "[log][pin]") {
     const LoneReplica replica;
     Log log = open_log(storage, replica.options());
     for (int i = 0; i < 3; ++i) REQUIRE(append_text(log, "x", {Ack::quorum}));
-    REQUIRE(log.pin("applied", log.high_watermark()));
+    CHECK(fails_with(log.pin("applied", {0}), Errc::invalid_argument, {"open_reader"}));
+    REQUIRE(log.pin("applied", log.high_watermark(), {.this_replica_only = true}));
     CHECK(fails_with(log.pin("applied", {4}), Errc::offset_out_of_range, {"high watermark"}));
     CHECK(fails_with(log.truncate_suffix({1}), Errc::invalid_argument, {"replicated"}));
     CHECK(log.roll().value() == Offset{3});

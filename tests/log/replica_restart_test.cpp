@@ -94,7 +94,8 @@ struct RestartedReplica : LoneReplica {
   bool work() {
     bool good = log().save(bytes("first vote")).has_value();
     for (int i = 0; i < 5; ++i) good = good && append(6000) && opened->tick();
-    good = good && opened->pin("archive", opened->start_offset()) && opened->unpin("archive");
+    good = good && opened->pin("archive", opened->start_offset(), {.this_replica_only = true}) &&
+           opened->unpin("archive");
     good = good && opened->truncate_prefix({3});  // only requested, because it is not released
     if (good) log().release(log().end());
     good = good && opened->tick() && log().append(std::vector{control("overwritten")});

@@ -28,6 +28,13 @@ Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions
     return stored ? stored : detail::in_log(*core.storage, stored.error());
   }
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
+  if (impl_->core->replicated && !options.this_replica_only) {
+    VARVE_TRY_ASSIGN(const auto existing, find_pin(name));
+    if (!existing)
+      return Error(Errc::invalid_argument,
+                   "a pin would not hold the records of the other replicas; use Log::open_reader, "
+                   "or set PinOptions::this_replica_only");
+  }
   return impl_->report_failure(impl_->editor->pins.set(name, offset, options));
 }
 

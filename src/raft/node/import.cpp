@@ -103,7 +103,7 @@ Result<void> build_replica(ReplicaImage& image, const Log& source, const fs::pat
   VARVE_TRY(found_imported_group(idle->log(), last_epoch, readers, environment));
   for (const NamedPin& pin : pins)
     VARVE_TRY(log.pin(pin.name, std::clamp(pin.offset, log.start_offset(), log.end_offset()),
-                      {pin.expire_after}));
+                      {.expire_after = pin.expire_after, .this_replica_only = true}));
   return log.close();
 }
 

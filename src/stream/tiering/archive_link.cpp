@@ -32,8 +32,8 @@ ArchiveLink parse_link(std::string_view name) {
   return numbers.size() == 2 ? ArchiveLink{numbers[0], numbers[1]} : ArchiveLink{std::nullopt};
 }
 
-Result<NamedPin> set_pin(Log& log, std::string_view name, Offset offset,
-                         const PinOptions& options) {
+Result<NamedPin> set_pin(Log& log, std::string_view name, Offset offset, PinOptions options) {
+  options.this_replica_only = true;  // each replica compares itself with the archive
   for (;;) {
     const Offset start = log.start_offset();
     auto pin = log.pin(name, std::max(offset, start), options);

@@ -95,7 +95,7 @@ class Pusher {
   }
 
   Result<NamedPin> set_pin(Offset offset) {
-    auto pin = log_.pin(options_.pin, offset);
+    auto pin = log_.pin(options_.pin, offset, {.this_replica_only = true});
     if (!pin && pin.error() == Errc::read_only) {
       const auto allowed = detail::allow_reader_pins(log_);
       pin = allowed ? log_.pin(options_.pin, offset) : allowed.error();
