@@ -195,7 +195,7 @@ Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
 }
 
 bool SecuritySettings::uses_external_identities() const {
-  return uses_oauth() || listener_.client_certificates == auth::ClientCertificates::required;
+  return uses_oauth() || listener_.client_certificates == ClientCertificates::required;
 }
 
 // Super users are not stored, so without them the administrator would be locked out. Release 0.5 did
