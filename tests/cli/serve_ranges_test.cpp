@@ -77,8 +77,9 @@ std::string start_error(const std::string& key, const std::string& value) {
 std::vector<std::string> probes_of(const serve::Setting& setting) {
   const nlohmann::json value = setting.get();
   if (!setting.is_number || value.is_boolean()) return {};
-  if (value.is_string() &&
-      std::string("smhd").find(value.get<std::string>().back()) != std::string::npos)
+  if (value == "forever" ||
+      (value.is_string() &&
+       std::string("smhd").find(value.get<std::string>().back()) != std::string::npos))
     return {"0", "1ms", "200ms", "500ms", "1h", "2h", "1d", "2d", "3650d"};
   return {"0",          "1",          "2",          "3",
           "64",         "100",        "1024",       "8192",

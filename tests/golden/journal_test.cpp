@@ -1,6 +1,6 @@
 // v4/log lost power while its last records were only in its journal, so its manifest has version 4.
-// v4/journal is that journal as a log, and v5/journal as a ring. The hidden test case
-// "[.regenerate_v5]" writes the ring.
+// v4/journal is that journal as a log, and v5/journal as a ring. v4-held/log is that log with a
+// held mark in its open frame. The hidden test case "[.regenerate_v5]" writes it and the ring.
 //
 // Release 0.3 wrote v4-carried. The logs "a" and "b" lost power with the records "one" and "two" only
 // in the journal, which has since carried them over a write-back and released a third log.
@@ -75,7 +75,7 @@ std::uint8_t manifest_version_of(StorageBackend& storage) {
 }
 
 TEST_CASE("golden: a log is completed from its journal", "[golden]") {
-  const auto own = test::memory_with(read_golden_folder("v4/log"));
+  const auto own = test::memory_with(read_golden_folder(GENERATE("v4/log", "v4-held/log")));
   CHECK(Log::open(own, {.access = Access::read_only}).value().end_offset() == Offset{3});
   const auto journal = test::memory_with(read_golden_folder(GENERATE("v4/journal", "v5/journal")));
   CHECK(verify(*journal).value().intact());
@@ -154,15 +154,18 @@ TEST_CASE("golden: converting a journal and back survives a crash or an error at
 
 TEST_CASE("golden: a journal and its log are written byte for byte", "[golden]") {
   const auto folders = make_journaled_log();
-  CHECK((folders.at("log") == read_golden_folder("v4/log")));
+  CHECK((folders.at("log") == read_golden_folder("v4-held/log")));
   CHECK((folders.at("journal") == read_golden_folder("v5/journal")));
 }
 
 TEST_CASE("golden: write the files of a ring", "[.regenerate_v5]") {
-  const std::filesystem::path folder = golden_folder("v5/journal");
-  std::filesystem::remove_all(folder);
-  std::filesystem::create_directories(folder);
-  test::write_files(*open_file_storage(folder, false).value(), make_journaled_log().at("journal"));
+  for (const auto& [name, files] : make_journaled_log()) {
+    const std::filesystem::path folder =
+        golden_folder(name == "log" ? "v4-held/log" : "v5/journal");
+    std::filesystem::remove_all(folder);
+    std::filesystem::create_directories(folder);
+    test::write_files(*open_file_storage(folder, false).value(), files);
+  }
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ TEST_CASE("order: each call acts after the queued appends", "[async][order]") {
   SECTION("roll") { CHECK(log.roll().value() == end); }
   SECTION("truncate_prefix") { CHECK(log.truncate_prefix(end)); }
   SECTION("pin") { CHECK(log.pin(end)); }
-  SECTION("named pin") { CHECK(log.pin("outbox", end)); }
+  SECTION("named pin") { CHECK(log.pin("outbox", end, {.this_replica_only = true})); }
   SECTION("read") { CHECK(log.read({49})); }
   SECTION("wait") { CHECK(log.wait({49}, Ack::disk, std::chrono::seconds(30))); }
   SECTION("read_barrier") { CHECK(log.read_barrier(std::chrono::seconds(30)).value() == end); }

@@ -416,7 +416,7 @@ TEST_CASE("logger: warns when a pin keeps a replica at or beyond its size limit"
   world.options.retention.bytes = small_segment;
   world.options.log_bytes_max = std::uint64_t{4} * small_segment;
   Log log = world.open();
-  REQUIRE(log.pin("stuck", {0}));
+  REQUIRE(log.pin("stuck", {0}, {.this_replica_only = true}));
   REQUIRE(append_text(log, std::string(1000, 'x')));
   // Like a follower, it stores what others have proposed.
   const auto proposed = replica.log().read(replica.log().start().value(), 1).value();

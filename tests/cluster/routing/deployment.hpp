@@ -15,6 +15,7 @@ class Deployment final : public ServiceCalls {
       BrokerOptions& options = nodes.node(id).broker_options;
       options.environment = clock;
       options.expiration_interval = 50ms;
+      options.groups.offset_retention = 7 * 24h;
       options.topic_defaults = {{"segment.bytes", "65536"}};
       nodes.node(id).options.balance_leaders = false;
     }

@@ -27,11 +27,13 @@ Deleter each_prompt_deleter() {
   return GENERATE(Deleter::retention, Deleter::delete_records, Deleter::eviction);
 }
 
+// Repeats the request if retention was faster, as a backup does.
 void begin_backup(Partition& partition) {
-  REQUIRE(wait_for<bool>([&](const auto& done) {
+  const auto request = [&](const auto& done) {
     partition.hold_for_backup(1,
                               [done](const Result<BackupHold>& hold) { done(hold.has_value()); });
-  }));
+  };
+  REQUIRE(comes_true([&] { return wait_for<bool>(request); }));
 }
 
 // Whether a record after `held_offset` leaves the log within that time.
