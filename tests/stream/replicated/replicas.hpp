@@ -366,7 +366,16 @@ class Replicas {
         if (at(other)) return false;
       return at(i) != nullptr;
     };
-    return {scan, write, is_controller, {}, [](const Done<Status>& done) { done({}); }};
+    const auto view =
+        std::make_shared<ClusterView>(ClusterView{true, static_cast<std::int32_t>(i)});
+    for (std::uint32_t id = 0; id < count; ++id)
+      view->nodes.push_back(
+          {.id = static_cast<std::int32_t>(id), .boot = std::uint64_t{id + 1} << 32});
+    return {.scan = scan,
+            .write = write,
+            .is_controller = is_controller,
+            .sync = [](const Done<Status>& done) { done({}); },
+            .cluster = [view] { return view; }};
   }
 
   const TopicPartition id_{"t", 0};
