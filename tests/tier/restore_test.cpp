@@ -2,6 +2,7 @@
 #include "hung_requests.hpp"
 #include "site.hpp"
 #include "stream/tiering/legacy/kept_records.hpp"
+#include "stream/tiering/sign_of_life.hpp"
 #include "support/paths.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -462,13 +463,18 @@ TEST_CASE("restore: a copy that runs beside its original gets a history of its o
   const Strings before = original.write("before", 30);
   original.await_trimmed();
   original.back_up("copy");
-  original.start();
+  // Neither learns of the other, as when they start at the same moment.
+  const auto start_unseen = [&](Site& site) {
+    original.store->remove(stream::SignOfLife::key, {}).value();
+    site.start();
+  };
+  start_unseen(original);
   Site copy(1);
   copy.nodes.node(1).broker_options.tier.store = original.store;
   Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
   std::filesystem::remove_all(copy.nodes.node(1).directory /
                               "_stamp");  // as if it were the original
-  copy.start();
+  start_unseen(copy);
   REQUIRE(comes_true([&] { return original.metric(&TierMetrics::archived_bytes) > 0; }));
   const Strings theirs = copy.write("theirs", 40);
   copy.await_trimmed();

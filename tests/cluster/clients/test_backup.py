@@ -125,7 +125,8 @@ class Backups:
         for node in nodes:
             node.kill()
         refused = varve(*command, nodes[0].directory, self.root / "third", check=False)
-        self.assertIn("no broker runs", refused.stderr)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertRegex(refused.stderr, "the running (broker|cluster)")
         shutil.rmtree(previous)
         shutil.rmtree(store)
         store.mkdir()
@@ -136,12 +137,13 @@ class Backups:
         password = self.root / "password"
         password.write_text("a long password")
         settings = {"auth.mechanisms": "SCRAM-SHA-256", "auth.admin_password_file": password}
-        nodes = self.open({**settings, "auth.users.ann": password.read_text()})
+        nodes = self.open(settings)
 
         def run_as(user, node, *command, check=True):
             return varve(*command, "-b", node.address, "--user", user, "--password-file", password,
                          check=check)
 
+        run_as("admin", nodes[0], "user", "create", "ann", "--new-password-file", password)
         backup = ["backup", nodes[0].directory, self.backup, "--full-speed"]
         self.assertIn("ClusterAction", run_as("ann", nodes[0], *backup, check=False).stderr)
         run_as("admin", nodes[0], "acl", "create", "--principal", "ann", "--cluster",
