@@ -464,17 +464,18 @@ TEST_CASE("restore: a copy that runs beside its original gets a history of its o
   original.await_trimmed();
   original.back_up("copy");
   // Neither learns of the other, as when they start at the same moment.
-  const auto start_unseen = [&](Site& site) {
-    original.store->remove(stream::SignOfLife::key, {}).value();
-    site.start();
-  };
-  start_unseen(original);
+  original.store->before(
+      [&store = *original.store](std::string_view operation, std::string_view key) {
+        const bool reads_sign = operation == "get" && key == stream::SignOfLife::key;
+        return reads_sign ? store.remove(key, {}) : Result<void>();
+      });
+  original.start();
   Site copy(1);
   copy.nodes.node(1).broker_options.tier.store = original.store;
   Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
   std::filesystem::remove_all(copy.nodes.node(1).directory /
                               "_stamp");  // as if it were the original
-  start_unseen(copy);
+  copy.start();
   REQUIRE(comes_true([&] { return original.metric(&TierMetrics::archived_bytes) > 0; }));
   const Strings theirs = copy.write("theirs", 40);
   copy.await_trimmed();
