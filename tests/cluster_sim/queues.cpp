@@ -177,6 +177,7 @@ void set_up_queue(World& world) {
 
 void create_queue(World& world) {
   std::vector<std::string> topics;
+  topics.reserve(world.topics.size());
   for (const Topic& topic : world.topics) topics.push_back(topic.name);
   require_success(world, "creating the queue", [&](stream::Broker& broker) -> Result<void> {
     VARVE_TRY(broker.share_consumer(topics, {.group = "workers"}));

@@ -32,6 +32,7 @@ TEST_CASE("group: its lag counts partitions without a commit or a member", "[str
   REQUIRE(rig.commit({"g"}, 2, {"t", 1}) == Errc::none);
   std::vector<std::uint64_t> lags;
   const GroupInfo group = rig.broker->groups().value().at(0);
+  lags.reserve(group.positions.size());
   for (const GroupPosition& one : group.positions) lags.push_back(one.lag);
   CHECK(lags == std::vector<std::uint64_t>{2, 0, 2});
 }

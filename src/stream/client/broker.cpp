@@ -214,7 +214,7 @@ Result<void> Broker::remove_group(std::string_view name) {
   // Also for a missing group, so that a repeated call completes an interrupted one.
   if (error == Errc::none || error == Errc::group_id_not_found) {
     Catalog& catalog = service_->catalog();
-    const auto ended = wait_for<Status>([&](auto done) {
+    const auto ended = wait_for<Status>([&](const auto& done) {
       store_queue_topics(catalog, group, stored_queue_topics(catalog, group), false, done);
     });
     VARVE_TRY(ended.result());

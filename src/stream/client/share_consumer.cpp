@@ -17,17 +17,20 @@ namespace {
 
 // A default must not replace what is set through another node, or while the topic is being created.
 Result<void> store_queue_defaults(Catalog& catalog, const std::string& queue) {
-  VARVE_TRY(wait_for<Status>([&](auto done) { await_group_settings(catalog, done); }).result());
+  VARVE_TRY(
+      wait_for<Status>([&](const auto& done) { await_group_settings(catalog, done); }).result());
   for (const ConfigChange& one : missing_queue_settings(catalog, queue)) {
     if (one.name != dead_letter_setting) continue;
-    const Status status =
-        wait_for<TopicResult>([&](auto done) { catalog.create_topic({one.value}, done); }).status;
+    const Status status = wait_for<TopicResult>([&](const auto& done) {
+                            catalog.create_topic({one.value}, done);
+                          }).status;
     if (status.ok() || status.code == Errc::topic_already_exists) continue;
     return Error(status.code, fmt::format("cannot create the dead-letter topic '{}': {}", one.value,
                                           status.message));
   }
   const AlterConfigRequest request{queue, missing_queue_settings(catalog, queue)};
-  return wait_for<Status>([&](auto done) { alter_group_config(catalog, request, done); }).result();
+  return wait_for<Status>([&](const auto& done) { alter_group_config(catalog, request, done); })
+      .result();
 }
 
 // Makes a missing group a queue, and gives a queue the consumer's topics. A group that a Kafka client
@@ -47,7 +50,8 @@ Result<void> prepare_queue(Service& service, const std::string& group,
   std::set<std::string> added(topics.begin(), topics.end());
   added.erase(group_settings(catalog, group).dead_letter_topic);
   for (const std::string& name : stored_queue_topics(catalog, group)) added.erase(name);
-  return wait_for<Status>([&](auto done) { store_queue_topics(catalog, group, added, true, done); })
+  return wait_for<Status>(
+             [&](const auto& done) { store_queue_topics(catalog, group, added, true, done); })
       .result();
 }
 

@@ -275,8 +275,8 @@ class TierManager final : public Tiering {
       const std::lock_guard lock(mutex_);
       claim_id_ = claim;
     }
-    const Result<bool> owns = claim.empty() ? bucket_.is_only_owner(stores_binding, cluster().get())
-                                            : Result<bool>(false);
+    Result<bool> owns = claim.empty() ? bucket_.is_only_owner(stores_binding, cluster().get())
+                                      : Result<bool>(false);
     context_.owns_store = owns.value_or(false);
     if (context_.owns_store && !std::exchange(shows_life_, true)) schedule_life(Millis(0));
     if (context_.owns_store || !owns.has_value()) return owns;

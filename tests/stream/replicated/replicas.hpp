@@ -366,8 +366,7 @@ class Replicas {
         if (at(other)) return false;
       return at(i) != nullptr;
     };
-    const auto view =
-        std::make_shared<ClusterView>(ClusterView{true, static_cast<std::int32_t>(i)});
+    auto view = std::make_shared<ClusterView>(ClusterView{true, static_cast<std::int32_t>(i)});
     for (std::uint32_t id = 0; id < count; ++id)
       view->nodes.push_back(
           {.id = static_cast<std::int32_t>(id), .boot = std::uint64_t{id + 1} << 32});
