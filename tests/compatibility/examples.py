@@ -46,10 +46,13 @@ def compile_c(release, compiler):
         code = re.search(rf"# {heading}\n.*?```c\n(.*?)```", text, re.S)[1]
         (release / "tests/c" / file).write_text(re.sub(r"#include .*", "", code))
     hosts = [one for one in (release / "tests/c").glob("*.c") if '.inc"' in one.read_text()]
-    subprocess.run([*compiler, "-x", "c", "-std=gnu99", "-Werror=implicit-function-declaration",
-                    "-fsyntax-only", *hosts], check=True)
-    subprocess.run([*compiler, "-x", "c", "-std=c99", "-pedantic-errors", "-fsyntax-only",
-                    *(release / "examples").rglob("*.c")], check=True)
+    # One at a time, because g++ applies -x only to the next file.
+    for source in hosts:
+        subprocess.run([*compiler, "-std=gnu99", "-Werror=implicit-function-declaration",
+                        "-fsyntax-only", "-x", "c", source], check=True)
+    for source in (release / "examples").rglob("*.c"):
+        subprocess.run([*compiler, "-std=c99", "-pedantic-errors", "-fsyntax-only", "-x", "c",
+                        source], check=True)
 
 
 def compile_manual(release, compiler):

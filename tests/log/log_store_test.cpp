@@ -46,9 +46,9 @@ TEST_CASE("sync_async: calls share a sync, and follow the queued appends", "[log
 TEST_CASE("sync_async: calls that wait count towards the limit", "[log_store]") {
   Options options = small_log();
   options.async_bytes_max = 4096;
-  Log log = open_log(make_memory_storage(), options);
   int accepted = 0;
-  int handled = 0;
+  int handled = 0;  // outlives the log, whose destructor calls the last handler
+  Log log = open_log(make_memory_storage(), options);
   const auto sync = [&] { return sync_async(log, [&](const Result<void>&) { ++handled; }); };
   while (accepted < 4096 && sync()) ++accepted;
   CHECK(fails_with(sync(), std::errc::resource_unavailable_try_again, {"async_bytes_max"}));

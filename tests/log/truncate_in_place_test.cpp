@@ -63,10 +63,13 @@ TEST_CASE("truncate_suffix: a later segment with the file's name is not cut", "[
   REQUIRE(log.truncate_suffix({0}));
   for (int i = 0; i < 2000; ++i) REQUIRE(append_text(log, LargeSegment::value_at(i)));
   REQUIRE(log.segments().front().file == shortened);
+  REQUIRE(log.roll());
+  REQUIRE(append_text(log, "last"));
+  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
   REQUIRE(log.close());
 
   CHECK(verify(*large.storage).value().intact());
-  CHECK(read_values(open_log(large.storage, {}), {}).size() == 2000);
+  CHECK(read_values(open_log(large.storage, {}), {}).size() == 2001);
 }
 
 TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log][truncate]") {
