@@ -272,7 +272,9 @@ void run_seed(std::uint64_t seed, Coverage& seen) {
 
 TEST_CASE("model: a queue on a full disk misses no record, and can be drained", "[model]") {
   Coverage seen;
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) run_seed(seed, seen);
+  // What a seed does depends on when read-only logs refresh, so the rarest path may need more.
+  for (std::uint64_t seed = 1; seed <= 12 || (seen.lowered_commits == 0 && seed <= 100); ++seed)
+    run_seed(seed, seen);
   CHECK(seen.full_logs > 0);
   CHECK(seen.full_disks > 0);
   CHECK(seen.commits_without_space > 0);
