@@ -55,8 +55,17 @@ GATEWAYS = {"kafka", "grpc", "http"}
 # The folders of these modules from the bottom up. A folder may include the folders before it.
 FOLDERS = {
     "stream": "api format base table topic partition group share transaction backup coordinator "
-              "tiering node client health search".split(),
-    "cluster": "metadata protocol routing planning restore node admin".split(),
+              "tiering node admin client health search".split(),
+    "cluster": "metadata protocol routing planning restore node/base node/gossip node/repair "
+               "node/restore node/replicas node/start node/controller node/health node "
+               "admin".split(),
+}
+
+# The only includes that point up these folders. NodeCore holds the two classes by value.
+UPWARD_INCLUDES = {
+    ("src/cluster/node/base/node_core.hpp", "src/cluster/node/repair/kept_copies.hpp"),
+    ("src/cluster/node/base/node_core.hpp", "src/cluster/node/repair/overwritten_records.hpp"),
+    ("src/cluster/node/restore/restore_guard.hpp", "src/cluster/node/replicas/steward.hpp"),
 }
 
 # The only private headers of the broker that the command includes: stateless functions on which a
@@ -138,7 +147,8 @@ def folder_rank(path: str) -> int | None:
     top, module, *rest = Path(path).parts
     if top != "src" or module not in FOLDERS:
         return None
-    return FOLDERS[module].index(rest[0]) if rest[0] in FOLDERS[module] else -1
+    listed = [folder for folder in ("/".join(rest[:2]), rest[0]) if folder in FOLDERS[module]]
+    return FOLDERS[module].index(listed[0]) if listed else -1
 
 
 @functools.cache
@@ -175,7 +185,7 @@ def may_include(path: str, target: str) -> bool:
         return target in PUBLIC_MAY_INCLUDE
     own_rank, other_rank = folder_rank(path), folder_rank(target)
     if own == other and own_rank is not None and other_rank is not None:
-        return other_rank <= own_rank
+        return other_rank <= own_rank or (path, target) in UPWARD_INCLUDES
     if other in (own, PUBLIC):
         return True
     if own == "cli" and target in CLI_MAY_INCLUDE:

@@ -16,7 +16,7 @@ varve_add_component(
           accounts.cpp
           acl.cpp
           acl_rules.cpp
-          audit.cpp
+          audited_admin.cpp
           bearer_message.cpp
           configured_users.cpp
           credential.cpp

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "stream/client/queue_changes.hpp"
-#include "stream/client/queue_status.hpp"
+#include "stream/admin/queue_changes.hpp"
+#include "stream/admin/queue_status.hpp"
 #include "varve/auth/acl.hpp"
 
 namespace varve::inline v0::auth {

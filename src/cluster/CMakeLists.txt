@@ -43,10 +43,10 @@ set(sources
     node/repair/inquiry.cpp
     node/repair/kept_copies.cpp
     node/repair/overwritten_records.cpp
-    node/repair/rebuilds.cpp
+    node/repair/replica_files.cpp
     node/replicas/move_throttle.cpp
     node/replicas/next_step.cpp
-    node/replicas/replica_files.cpp
+    node/replicas/rebuilds.cpp
     node/replicas/replicas.cpp
     node/replicas/settings_exchange.cpp
     node/replicas/steward.cpp

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "auth/audit.hpp"
+#include "auth/audited_admin.hpp"
 #include "grpc/context.hpp"
 #include "grpc/failure.hpp"
 
@@ -76,7 +76,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<stream::Service> shared_service() const { return context.service; }
   stream::Catalog& catalog() const { return service().catalog(); }
   // Makes and logs changes in the name of the caller.
-  auth::Audit audit() const {
+  auth::AuditedAdmin audit() const {
     return {service(), context.options.logger, "grpc", caller.principal};
   }
   void authorize(Operation operation, ResourceType type, std::string_view name,

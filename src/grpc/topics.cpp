@@ -2,7 +2,7 @@
 #include <vector>
 
 #include "grpc/handlers.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "varve/v1/broker.pb.h"
 
 namespace varve::inline v0::grpc {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "auth/audit.hpp"
+#include "auth/audited_admin.hpp"
 #include "http/context.hpp"
 #include "http/failure.hpp"
 
@@ -34,7 +34,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<stream::Service> shared_service() const noexcept { return context_.service; }
   stream::Catalog& catalog() const { return service().catalog(); }
   // Makes and logs changes in the name of the caller.
-  auth::Audit audit() const {
+  auth::AuditedAdmin audit() const {
     return {service(), context_.logger, context_.listener, caller.principal};
   }
 

@@ -9,7 +9,7 @@
 #include "http/append.hpp"
 #include "http/message.hpp"
 #include "json/json_text.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 
 namespace varve::inline v0::http {
 namespace {

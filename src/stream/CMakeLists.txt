@@ -22,6 +22,14 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
+    admin/cluster_health.cpp
+    admin/group_lag.cpp
+    admin/offset_reset.cpp
+    admin/open_transactions.cpp
+    admin/queue_changes.cpp
+    admin/queue_resend.cpp
+    admin/queue_status.cpp
+    admin/topic_replication.cpp
     backup/archive_download.cpp
     backup/backup_client.cpp
     backup/backup_contents.cpp
@@ -52,8 +60,8 @@ set(sources
     base/finding_history.cpp
     base/id_budget.cpp
     base/memory_limit.cpp
-    base/node_capacity.cpp
     base/metered_storage.cpp
+    base/node_capacity.cpp
     base/outcomes.cpp
     base/own_files.cpp
     base/task_group.cpp
@@ -62,21 +70,13 @@ set(sources
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp
-    client/cluster_health.cpp
     client/consumer.cpp
     client/consumer_async.cpp
     client/declared_topics.cpp
-    client/group_lag.cpp
-    client/open_transactions.cpp
     client/membership.cpp
-    client/offset_reset.cpp
     client/partitioner.cpp
     client/producer.cpp
-    client/queue_changes.cpp
-    client/queue_resend.cpp
-    client/queue_status.cpp
     client/share_consumer.cpp
-    client/topic_replication.cpp
     client/wakeup.cpp
     coordinator/commit_marks.cpp
     coordinator/coordinator_shard.cpp

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "stream/client/group_lag.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/group_lag.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "telemetry/cluster_metrics.hpp"
 #include "varve/version.hpp"

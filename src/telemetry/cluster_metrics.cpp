@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "stream/client/cluster_health.hpp"
+#include "stream/admin/cluster_health.hpp"
 
 namespace varve::inline v0::telemetry {
 namespace {

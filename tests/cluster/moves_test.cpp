@@ -2,8 +2,8 @@
 #include <set>
 
 #include "cluster/test_cluster.hpp"
-#include "stream/client/cluster_health.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/cluster_health.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/health/diagnosis.hpp"
 
 namespace varve::cluster {

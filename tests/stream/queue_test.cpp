@@ -1,4 +1,4 @@
-#include "stream/client/queue_changes.hpp"
+#include "stream/admin/queue_changes.hpp"
 #include "stream/queue_suite.hpp"
 
 namespace varve::stream::suite {

@@ -1,4 +1,4 @@
-#include "stream/client/acquired_records.hpp"
+#include "stream/share/acquired_records.hpp"
 #include "stream/share/share_partition.hpp"
 #include "stream/share_suite.hpp"
 

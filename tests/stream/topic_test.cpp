@@ -1,7 +1,7 @@
 #include <filesystem>
 #include <set>
 
-#include "stream/client/queue_changes.hpp"
+#include "stream/admin/queue_changes.hpp"
 #include "stream/topic_suite.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/log.hpp"

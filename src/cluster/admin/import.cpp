@@ -9,7 +9,7 @@
 #include "cluster/admin/stopped_directory.hpp"
 #include "cluster/metadata/backup_metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "cluster/node/start/startup.hpp"
 #include "cluster/planning/planner.hpp"
 #include "stream/backup/backup_messages.hpp"

@@ -39,7 +39,8 @@ inline void respond_from(common::Worker& worker, Exchange& exchange,
 }
 
 // A change blocks until it is stored, so changes have their own thread.
-inline void change_access(Exchange& exchange, std::function<Response(const auth::Audit&)> change) {
+inline void change_access(Exchange& exchange,
+                          std::function<Response(const auth::AuditedAdmin&)> change) {
   auto& worker = exchange.context().access_worker;
   if (!worker) worker = std::make_unique<common::Worker>("varve-http-auth");
   respond_from(*worker, exchange,

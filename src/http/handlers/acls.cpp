@@ -137,7 +137,7 @@ void create_acls(Exchange& exchange) {
   std::vector<auth::Acl> acls;
   for (const InputJson& item : *list)
     acls.push_back(acl_in(item, "acls[" + std::to_string(acls.size()) + "]"));
-  change_access(exchange, [&access, acls = std::move(acls)](const auth::Audit& audit) {
+  change_access(exchange, [&access, acls = std::move(acls)](const auth::AuditedAdmin& audit) {
     const stream::Status status = access_status(access.add_acls(acls));
     for (const auth::Acl& acl : acls) audit.acl_created(acl, status);
     require_ok(status);
@@ -153,7 +153,7 @@ void delete_acls(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
   const AclQuery query(exchange);
   require_narrow_deletion(exchange);
-  change_access(exchange, [&access, query](const auth::Audit& audit) {
+  change_access(exchange, [&access, query](const auth::AuditedAdmin& audit) {
     const auth::AclFilter filter = query.filter(access);
     const auto removed = access.remove_acls(filter);
     const stream::Status status = access_status(removed);

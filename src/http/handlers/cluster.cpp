@@ -7,7 +7,7 @@
 #include "auth/finding_access.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
-#include "stream/client/cluster_health.hpp"
+#include "stream/admin/cluster_health.hpp"
 #include "stream/health/diagnosis.hpp"
 
 namespace varve::inline v0::http {

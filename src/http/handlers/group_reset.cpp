@@ -11,8 +11,8 @@
 #include "http/handlers/group_errors.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
-#include "stream/client/offset_reset.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/offset_reset.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::http {

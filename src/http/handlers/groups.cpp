@@ -10,8 +10,8 @@
 #include "http/handlers/group_errors.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
+#include "stream/admin/group_lag.hpp"
 #include "stream/base/features.hpp"
-#include "stream/client/group_lag.hpp"
 
 namespace varve::inline v0::http {
 namespace {

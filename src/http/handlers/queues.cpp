@@ -8,7 +8,7 @@
 #include "http/fields.hpp"
 #include "http/handlers/group_cursor.hpp"
 #include "http/handlers/handlers.hpp"
-#include "stream/client/queue_resend.hpp"
+#include "stream/admin/queue_resend.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::http {

@@ -10,7 +10,7 @@
 #include "http/handlers/handlers.hpp"
 #include "http/record_body.hpp"
 #include "http/truncation.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 
 namespace varve::inline v0::http {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/topic/quorum_preset.hpp"
 #include "stream/topic/topic_settings.hpp"
 

@@ -3,7 +3,7 @@
 
 #include "auth/transaction_access.hpp"
 #include "http/handlers/handlers.hpp"
-#include "stream/client/open_transactions.hpp"
+#include "stream/admin/open_transactions.hpp"
 
 namespace varve::inline v0::http {
 namespace {

@@ -30,7 +30,8 @@ struct NewPassword {
                 .value_or(auth::iterations_min))) {}
 
   // Sets both credentials, so that no mechanism keeps an old password.
-  void store(auth::AccessControl& access, const auth::Audit& audit, const std::string& user) const {
+  void store(auth::AccessControl& access, const auth::AuditedAdmin& audit,
+             const std::string& user) const {
     std::vector<auth::Credential> credentials;
     for (const auto mechanism : {auth::Mechanism::scram_sha_256, auth::Mechanism::scram_sha_512}) {
       auto made = auth::make_credential(mechanism, password, iterations);
@@ -74,7 +75,7 @@ void create_user(Exchange& exchange) {
       access_status(exchange.context().security.check_user_creation(exchange.caller.principal)));
   const std::string name = fields.required_text("name");
   const NewPassword password(fields);
-  change_access(exchange, [&access, name, password](const auth::Audit& audit) {
+  change_access(exchange, [&access, name, password](const auth::AuditedAdmin& audit) {
     if (!mechanisms_of(access, name).empty())
       throw Failure(409, "user_already_exists",
                     "the user " + in_quotes(name) + " exists; change its password instead", "name");
@@ -90,7 +91,7 @@ void set_password(Exchange& exchange) {
   fields.allow_only({"password", "iterations"});
   const std::string name = exchange.variable("user");
   const NewPassword password(fields);
-  change_access(exchange, [&access, name, password](const auth::Audit& audit) {
+  change_access(exchange, [&access, name, password](const auth::AuditedAdmin& audit) {
     if (mechanisms_of(access, name).empty()) throw unknown_user(name);
     password.store(access, audit, name);
     return Response{204};
@@ -99,14 +100,15 @@ void set_password(Exchange& exchange) {
 
 void delete_user(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
-  change_access(exchange, [&access, name = exchange.variable("user")](const auth::Audit& audit) {
-    const std::vector<auth::Mechanism> mechanisms = mechanisms_of(access, name);
-    if (mechanisms.empty()) throw unknown_user(name);
-    const stream::Status status = access_status(access.remove_user(name));
-    audit.user_altered(name, {}, mechanisms, status);
-    require_ok(status);
-    return Response{204};
-  });
+  change_access(exchange,
+                [&access, name = exchange.variable("user")](const auth::AuditedAdmin& audit) {
+                  const std::vector<auth::Mechanism> mechanisms = mechanisms_of(access, name);
+                  if (mechanisms.empty()) throw unknown_user(name);
+                  const stream::Status status = access_status(access.remove_user(name));
+                  audit.user_altered(name, {}, mechanisms, status);
+                  require_ok(status);
+                  return Response{204};
+                });
 }
 
 }  // namespace varve::inline v0::http

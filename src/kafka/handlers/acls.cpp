@@ -14,7 +14,7 @@ stream::Status acl_status(const Result<void>& result) {
 }
 
 // With auth.acls=false, ACLs are prepared before they are enforced, so that is a success with a message.
-void create_acls(auth::AccessControl& access, const auth::Audit& audit,
+void create_acls(auth::AccessControl& access, const auth::AuditedAdmin& audit,
                  const std::vector<auth::Acl>& valid, wire::CreateAclsResponse& response) {
   const stream::Status status = acl_status(access.add_acls(valid));
   std::set<std::string> warnings;
@@ -31,7 +31,7 @@ void create_acls(auth::AccessControl& access, const auth::Audit& audit,
 }
 
 // As in Kafka, a filter without matches succeeds. Few clients show its message, so it is logged too.
-void delete_acls(auth::AccessControl& access, const auth::Audit& audit,
+void delete_acls(auth::AccessControl& access, const auth::AuditedAdmin& audit,
                  const wire::DeleteAclsRequest& request, wire::DeleteAclsResponse& response) {
   std::map<std::size_t, std::vector<auth::Acl>> removed_by_filter;
   for (std::size_t i = 0; i < request.filters.size(); ++i) {

@@ -6,8 +6,8 @@
 #include "auth/finding_access.hpp"
 #include "auth/transaction_access.hpp"
 #include "kafka/handlers/support.hpp"
+#include "stream/admin/open_transactions.hpp"
 #include "stream/api/checks.hpp"
-#include "stream/client/open_transactions.hpp"
 #include "stream/health/diagnosis.hpp"
 
 namespace varve::inline v0::kafka {
@@ -130,8 +130,8 @@ void handle(Call& call, wire::VarveAbortRequest& request, wire::VarveAbortRespon
     response.error = authorize_transaction(call, request.transactional_id);
   if (response.error != Code::none) return;
   const ServerOptions& options = call.context().options;
-  const auth::Audit routed(*call.context().routed, options.logger, options.listener_name,
-                           call.session().principal);
+  const auth::AuditedAdmin routed(*call.context().routed, options.logger, options.listener_name,
+                                  call.session().principal);
   routed.abort_transaction(request.transactional_id, request.start_time_ms,
                            then_set_status(call, response));
 }

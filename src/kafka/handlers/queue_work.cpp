@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kafka/handlers/support.hpp"
-#include "stream/client/acquired_records.hpp"
+#include "stream/share/acquired_records.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {

@@ -4,7 +4,7 @@
 #include "auth/acl_names.hpp"
 #include "auth/queue_access.hpp"
 #include "kafka/handlers/support.hpp"
-#include "stream/client/queue_resend.hpp"
+#include "stream/admin/queue_resend.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::kafka {

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "kafka/handlers/support.hpp"
-#include "stream/client/group_lag.hpp"
+#include "stream/admin/group_lag.hpp"
 #include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::kafka {

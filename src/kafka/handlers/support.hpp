@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "auth/audit.hpp"
+#include "auth/audited_admin.hpp"
 #include "kafka/handlers/handlers.hpp"
 #include "kafka/handlers/offsets_topic.hpp"
 
@@ -43,11 +43,11 @@ inline Code authorize_transaction(const Call& call, std::string_view id) {
 }
 
 // Makes and logs changes in the name of the client.
-inline auth::Audit audit_of(const Call& call, stream::Service& service) {
+inline auth::AuditedAdmin audit_of(const Call& call, stream::Service& service) {
   const ServerOptions& options = call.context().options;
   return {service, options.logger, options.listener_name, call.session().principal};
 }
-inline auth::Audit audit_of(const Call& call) { return audit_of(call, call.service()); }
+inline auth::AuditedAdmin audit_of(const Call& call) { return audit_of(call, call.service()); }
 
 inline Code first_error(Code first, Code second) { return first != Code::none ? first : second; }
 

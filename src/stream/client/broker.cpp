@@ -4,12 +4,12 @@
 #include <limits>
 #include <utility>
 
+#include "stream/admin/group_lag.hpp"
+#include "stream/admin/open_transactions.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
-#include "stream/client/group_lag.hpp"
-#include "stream/client/open_transactions.hpp"
 #include "stream/client/producer_impl.hpp"
-#include "stream/client/topic_replication.hpp"
 #include "stream/node/local_node.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/stream/broker.hpp"
 

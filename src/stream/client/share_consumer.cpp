@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "stream/base/context.hpp"
-#include "stream/client/acquired_records.hpp"
+#include "stream/share/acquired_records.hpp"
 #include "stream/share/queue_topics.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/stream/broker.hpp"

@@ -10,10 +10,10 @@
 
 #include <fmt/format.h>
 
+#include "stream/admin/group_lag.hpp"
+#include "stream/admin/open_transactions.hpp"
 #include "stream/api/checks.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/client/group_lag.hpp"
-#include "stream/client/open_transactions.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "stream/node/disk_prober.hpp"
 #include "stream/node/node_findings.hpp"

@@ -1,7 +1,7 @@
 #include <set>
 
 #include "network.hpp"
-#include "stream/client/group_lag.hpp"
+#include "stream/admin/group_lag.hpp"
 
 namespace varve::stream {
 namespace {

@@ -1,6 +1,5 @@
 #include "cluster/node/base/transport.hpp"
 
-#include "cluster/node/start/startup.hpp"
 #include "options/checks.hpp"
 #include "stream/base/event_tap.hpp"
 #include "stream/base/memory_shares.hpp"
@@ -42,8 +41,7 @@ raft::NodeOptions node_options(const Options& options, std::shared_ptr<Logger> l
 
 }  // namespace
 
-Result<void> check_node_options(const Options& options) {
-  if (auto valid = check_options(options); !valid) return valid;
+Result<void> Transport::check(const Options& options) {
   return raft::check_options(node_options(options, nullptr));
 }
 

@@ -22,6 +22,9 @@ namespace varve::inline v0::cluster {
 // Any thread. Callbacks run on the node's thread, or on the caller's once it is closed.
 class Transport {
  public:
+  // Whether start() would accept the options.
+  static Result<void> check(const Options& options);
+
   template <class T>
   using Callback = std::function<void(Result<T>)>;
 

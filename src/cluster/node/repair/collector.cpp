@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "stream/partition/partition.hpp"
 #include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/try.hpp"

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"

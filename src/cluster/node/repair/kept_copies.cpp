@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "cluster/node/repair/collector.hpp"
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "raft/node/recover.hpp"
 #include "stream/base/own_files.hpp"
 #include "varve/detail/base/error_facts.hpp"

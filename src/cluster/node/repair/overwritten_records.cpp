@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "stream/partition/partition_log.hpp"
 #include "varve/detail/base/try.hpp"
 

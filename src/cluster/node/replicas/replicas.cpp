@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "cluster/node/restore/restored_files.hpp"
 #include "stream/api/checks.hpp"
 #include "stream/api/service.hpp"

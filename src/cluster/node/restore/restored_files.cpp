@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 #include "cluster/restore/cuts.hpp"
 #include "raft/node/recover.hpp"
 #include "stream/partition/partition_log.hpp"

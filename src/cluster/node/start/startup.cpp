@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "options/checks.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -117,6 +118,11 @@ Result<void> check_options(const Options& options) {
   if (options.auto_move_bytes_per_second != 0 && options.auto_move_bytes_per_second < 1024)
     return bad_start("auto_move_bytes_per_second must be at least 1024, or 0 for no limit");
   return {};
+}
+
+Result<void> check_node_options(const Options& options) {
+  VARVE_TRY(check_options(options));
+  return Transport::check(options);
 }
 
 std::string fixed_address(const Options& options) {

@@ -1,4 +1,4 @@
-#include "stream/client/queue_resend.hpp"
+#include "stream/admin/queue_resend.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "stream/base/executor.hpp"
-#include "stream/client/acquired_records.hpp"
+#include "stream/share/acquired_records.hpp"
 #include "stream/share/dead_letter_headers.hpp"
 #include "varve/detail/base/guard.hpp"
 

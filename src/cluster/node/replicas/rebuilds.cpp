@@ -1,4 +1,4 @@
-#include "cluster/node/repair/rebuilds.hpp"
+#include "cluster/node/replicas/rebuilds.hpp"
 
 #include <algorithm>
 #include <vector>

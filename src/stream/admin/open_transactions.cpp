@@ -1,4 +1,4 @@
-#include "stream/client/open_transactions.hpp"
+#include "stream/admin/open_transactions.hpp"
 
 #include <algorithm>
 #include <set>

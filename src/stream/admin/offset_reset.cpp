@@ -1,4 +1,4 @@
-#include "stream/client/offset_reset.hpp"
+#include "stream/admin/offset_reset.hpp"
 
 #include <algorithm>
 #include <utility>

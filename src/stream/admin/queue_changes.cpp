@@ -1,4 +1,4 @@
-#include "stream/client/queue_changes.hpp"
+#include "stream/admin/queue_changes.hpp"
 
 #include <algorithm>
 #include <map>
@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "stream/admin/queue_status.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
-#include "stream/client/queue_status.hpp"
-#include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 #include "stream/topic/topic_rules.hpp"

@@ -1,4 +1,4 @@
-#include "stream/client/cluster_health.hpp"
+#include "stream/admin/cluster_health.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "stream/client/group_lag.hpp"
+#include "stream/admin/group_lag.hpp"
 
 #include <algorithm>
 #include <map>
@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "stream/admin/offset_reset.hpp"
 #include "stream/api/service.hpp"
-#include "stream/client/offset_reset.hpp"
 
 namespace varve::inline v0::stream {
 

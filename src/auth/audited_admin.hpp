@@ -1,4 +1,4 @@
-// Audit: logs a client's changes with its principal, for every gateway.
+// AuditedAdmin: makes a client's changes for every gateway, and logs them with its principal.
 #pragma once
 
 #include <memory>
@@ -25,11 +25,11 @@ namespace varve::inline v0::auth {
 
 // A value for any thread. It authorizes nothing. A change is logged before its client is answered,
 // and also if the client has left. One that was refused or only validated is not logged.
-class VARVE_EXPORT Audit {
+class VARVE_EXPORT AuditedAdmin {
  public:
   // A null `logger` stands for the broker's.
-  Audit(stream::Service& service, const std::shared_ptr<Logger>& logger, std::string_view listener,
-        Principal who);
+  AuditedAdmin(stream::Service& service, const std::shared_ptr<Logger>& logger,
+               std::string_view listener, Principal who);
 
   // These make the change, as their namesakes in Catalog and Service do.
   void create_topic(stream::CreateTopicRequest request,

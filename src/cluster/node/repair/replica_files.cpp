@@ -1,4 +1,4 @@
-#include "cluster/node/replicas/replica_files.hpp"
+#include "cluster/node/repair/replica_files.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "auth/audit.hpp"
+#include "auth/audited_admin.hpp"
 
 #include <functional>
 #include <type_traits>
@@ -6,10 +6,10 @@
 
 #include "auth/acl_names.hpp"
 #include "auth/session_token.hpp"
+#include "stream/admin/open_transactions.hpp"
+#include "stream/admin/queue_changes.hpp"
+#include "stream/admin/queue_resend.hpp"
 #include "stream/api/audit_event.hpp"
-#include "stream/client/open_transactions.hpp"
-#include "stream/client/queue_changes.hpp"
-#include "stream/client/queue_resend.hpp"
 #include "stream/share/group_settings.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -65,16 +65,16 @@ std::string queue_details(const stream::QueueChange& change) {
 
 }  // namespace
 
-Audit::Audit(stream::Service& service, const std::shared_ptr<Logger>& logger,
-             std::string_view listener, Principal who)
+AuditedAdmin::AuditedAdmin(stream::Service& service, const std::shared_ptr<Logger>& logger,
+                           std::string_view listener, Principal who)
     : service_(&service),
       logger_(logger ? logger : service.options().logger),
       listener_(listener),
       who_(std::move(who)) {}
 
 template <class Reply>
-Done<Reply> Audit::noting(const char* action, const std::string& topic, std::string details,
-                          Done<Reply> done) const {
+Done<Reply> AuditedAdmin::noting(const char* action, const std::string& topic, std::string details,
+                                 Done<Reply> done) const {
   return [self = *this, action, topic, details = std::move(details),
           done = std::move(done)](Reply reply) {
     if constexpr (std::is_same_v<Reply, Status>) {
@@ -86,7 +86,8 @@ Done<Reply> Audit::noting(const char* action, const std::string& topic, std::str
   };
 }
 
-void Audit::create_topic(stream::CreateTopicRequest request, Done<stream::TopicResult> done) const {
+void AuditedAdmin::create_topic(stream::CreateTopicRequest request,
+                                Done<stream::TopicResult> done) const {
   std::string details;
   if (request.partitions > 0) details = "partitions=" + std::to_string(request.partitions);
   if (request.replicas > 0) add_detail(details, "replicas=" + std::to_string(request.replicas));
@@ -98,7 +99,7 @@ void Audit::create_topic(stream::CreateTopicRequest request, Done<stream::TopicR
 }
 
 // Catalog::resolve_topic() does not say which of several clients has created the topic.
-void Audit::resolve_topic(const std::string& name, Done<stream::TopicResult> done) const {
+void AuditedAdmin::resolve_topic(const std::string& name, Done<stream::TopicResult> done) const {
   stream::Catalog& catalog = service_->catalog();
   if (!catalog.options().auto_create_topics || catalog.topic(name))
     return catalog.resolve_topic(name, false, std::move(done));
@@ -111,26 +112,26 @@ void Audit::resolve_topic(const std::string& name, Done<stream::TopicResult> don
       {name}, noting<stream::TopicResult>("create_topic", name, "automatic", std::move(created)));
 }
 
-void Audit::delete_topic(const std::string& name, Done<Status> done) const {
+void AuditedAdmin::delete_topic(const std::string& name, Done<Status> done) const {
   service_->catalog().delete_topic(name, noting("delete_topic", name, "", std::move(done)));
 }
 
-void Audit::alter_config(stream::AlterConfigRequest request, Done<Status> done) const {
+void AuditedAdmin::alter_config(stream::AlterConfigRequest request, Done<Status> done) const {
   std::string details = config_details(request.changes, request.replace ? "-*" : "");
   if (!request.validate_only)
     done = noting("alter_topic", request.topic, std::move(details), std::move(done));
   service_->catalog().alter_config(std::move(request), std::move(done));
 }
 
-void Audit::place_partitions(const stream::PlacePartitionsRequest& request,
-                             Done<Status> done) const {
+void AuditedAdmin::place_partitions(const stream::PlacePartitionsRequest& request,
+                                    Done<Status> done) const {
   if (!request.validate_only)
     done = noting("add_partitions", request.topic, "partitions=" + std::to_string(request.total),
                   std::move(done));
   service_->catalog().place_partitions(request, done);
 }
 
-void Audit::reassign(const stream::ReassignRequest& request, Done<Status> done) const {
+void AuditedAdmin::reassign(const stream::ReassignRequest& request, Done<Status> done) const {
   std::string details = "partition=" + std::to_string(request.partition.partition) + " replicas=";
   for (const std::int32_t node : request.replicas)
     details.append(details.ends_with('=') ? "" : ",").append(std::to_string(node));
@@ -138,36 +139,37 @@ void Audit::reassign(const stream::ReassignRequest& request, Done<Status> done) 
                                                std::move(details), std::move(done)));
 }
 
-void Audit::rebalance(Done<Status> done) const {
+void AuditedAdmin::rebalance(Done<Status> done) const {
   service_->catalog().rebalance(noting("rebalance", "", "", std::move(done)));
 }
 
-void Audit::decommission_node(std::int32_t node, Done<Status> done) const {
+void AuditedAdmin::decommission_node(std::int32_t node, Done<Status> done) const {
   service_->catalog().decommission_node(
       node, noting("decommission_node", std::to_string(node), "", std::move(done)));
 }
 
-void Audit::remove_node(std::int32_t node, Done<Status> done) const {
+void AuditedAdmin::remove_node(std::int32_t node, Done<Status> done) const {
   service_->catalog().remove_node(node,
                                   noting("remove_node", std::to_string(node), "", std::move(done)));
 }
 
-void Audit::abort_transaction(const stream::AbortTransaction& request, Done<Status> done) const {
+void AuditedAdmin::abort_transaction(const stream::AbortTransaction& request,
+                                     Done<Status> done) const {
   std::string details = "partition=" + std::to_string(request.of.partition) +
                         " producer=" + std::to_string(request.producer.id);
   service_->send(
       request, noting("abort_transaction", request.of.topic, std::move(details), std::move(done)));
 }
 
-void Audit::delete_records(const stream::DeleteRecords& request,
-                           Done<stream::OffsetResult> done) const {
+void AuditedAdmin::delete_records(const stream::DeleteRecords& request,
+                                  Done<stream::OffsetResult> done) const {
   std::string details = "partition=" + std::to_string(request.of.partition) +
                         " before=" + std::to_string(request.offset);
   service_->send(request,
                  noting("delete_records", request.of.topic, std::move(details), std::move(done)));
 }
 
-void Audit::delete_group(const std::string& group, Done<stream::Errc> done) const {
+void AuditedAdmin::delete_group(const std::string& group, Done<stream::Errc> done) const {
   auto deleted = [self = *this, group, done = std::move(done)](stream::Errc code) {
     self.note("delete_group", group, "", {code});
     done(code);
@@ -175,15 +177,15 @@ void Audit::delete_group(const std::string& group, Done<stream::Errc> done) cons
   service_->send(stream::DeleteGroup{group}, std::move(deleted));
 }
 
-void Audit::abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,
-                              Done<Status> done) const {
+void AuditedAdmin::abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,
+                                     Done<Status> done) const {
   stream::abort_open_transaction(*service_, id, start_ms,
                                  noting("abort_transaction", id, "", std::move(done)));
 }
 
-void Audit::reset_group(const std::string& group, stream::GroupType type,
-                        std::vector<stream::CommittedOffset> offsets,
-                        Done<stream::ItemErrors> done) const {
+void AuditedAdmin::reset_group(const std::string& group, stream::GroupType type,
+                               std::vector<stream::CommittedOffset> offsets,
+                               Done<stream::ItemErrors> done) const {
   std::string details;
   for (const stream::CommittedOffset& one : offsets)
     add_detail(details, one.partition.topic + "/" + std::to_string(one.partition.partition) + "=" +
@@ -205,8 +207,8 @@ void Audit::reset_group(const std::string& group, stream::GroupType type,
   service_->send(stream::CommitOffsets{{.group = group}, std::move(offsets)}, std::move(committed));
 }
 
-void Audit::delete_share_offsets(stream::DeleteShareOffsets request,
-                                 Done<stream::ItemErrors> done) const {
+void AuditedAdmin::delete_share_offsets(stream::DeleteShareOffsets request,
+                                        Done<stream::ItemErrors> done) const {
   auto deleted = [self = *this, request, done = std::move(done)](const stream::ItemErrors& result) {
     std::vector<std::string> topics;
     for (std::size_t i = 0; i < result.items.size(); ++i)
@@ -218,25 +220,27 @@ void Audit::delete_share_offsets(stream::DeleteShareOffsets request,
   service_->send(std::move(request), std::move(deleted));
 }
 
-void Audit::alter_group_config(const stream::AlterConfigRequest& request, Done<Status> done) const {
+void AuditedAdmin::alter_group_config(const stream::AlterConfigRequest& request,
+                                      Done<Status> done) const {
   if (!request.validate_only)
     done = noting("alter_group", request.topic,
                   config_details(request.changes, request.replace ? "-*" : ""), std::move(done));
   stream::alter_group_config(service_->catalog(), request, std::move(done));
 }
 
-void Audit::change_queue(stream::QueueChange change, Done<stream::QueueChanged> done) const {
+void AuditedAdmin::change_queue(stream::QueueChange change, Done<stream::QueueChanged> done) const {
   using Kind = stream::QueueChange::Kind;
   const bool creates = change.kind == Kind::create;
   const char* const action = creates                      ? "create_queue"
                              : change.kind == Kind::alter ? "alter_queue"
                                                           : "delete_queue";
   done = noting(action, change.name, queue_details(change), std::move(done));
-  stream::change_queue(*service_, std::move(change), std::bind_front(&Audit::create_topic, *this),
-                       std::move(done));
+  stream::change_queue(*service_, std::move(change),
+                       std::bind_front(&AuditedAdmin::create_topic, *this), std::move(done));
 }
 
-void Audit::resend_dead_letters(stream::ResendStep step, Done<stream::ResendResult> done) const {
+void AuditedAdmin::resend_dead_letters(stream::ResendStep step,
+                                       Done<stream::ResendResult> done) const {
   auto resent = [self = *this, name = step.queue.name,
                  route = "from=" + step.queue.dead_letter_topic +
                          name_list(" to=", step.queue.resend_topics()),
@@ -252,36 +256,36 @@ void Audit::resend_dead_letters(stream::ResendStep step, Done<stream::ResendResu
   stream::resend_dead_letters(*service_, std::move(step), std::move(resent));
 }
 
-void Audit::user_altered(std::string_view user, std::span<const Credential> set,
-                         std::span<const Mechanism> removed, const Status& status) const {
+void AuditedAdmin::user_altered(std::string_view user, std::span<const Credential> set,
+                                std::span<const Mechanism> removed, const Status& status) const {
   for (const Mechanism one : removed) note("delete_credential", user, to_text(one), status);
   for (const Credential& one : set) note("set_credential", user, to_text(one.mechanism), status);
 }
 
-void Audit::acl_created(const Acl& acl, const Status& status) const {
+void AuditedAdmin::acl_created(const Acl& acl, const Status& status) const {
   note("create_acl", acl.resource_name, acl_details(acl), status);
 }
 
-void Audit::acl_deleted(const Acl& acl) const {
+void AuditedAdmin::acl_deleted(const Acl& acl) const {
   note("delete_acl", acl.resource_name, acl_details(acl), {});
 }
 
-void Audit::acl_deletion_failed(const AclFilter& filter, const Status& status) const {
+void AuditedAdmin::acl_deletion_failed(const AclFilter& filter, const Status& status) const {
   note("delete_acl", filter.resource_name.value_or(""), acl_details(filter), status);
 }
 
-void Audit::quota_altered(std::string_view entity, std::string_view changes,
-                          const Status& status) const {
+void AuditedAdmin::quota_altered(std::string_view entity, std::string_view changes,
+                                 const Status& status) const {
   note("alter_quota", entity, changes, status);
 }
 
-void Audit::backup_admitted(std::uint64_t id) const {
+void AuditedAdmin::backup_admitted(std::uint64_t id) const {
   note("backup", service_->catalog().cluster_id(), "id=" + std::to_string(id), {});
 }
 
-void Audit::logged_in() const { note("log_in", who_.name, "", {}); }
+void AuditedAdmin::logged_in() const { note("log_in", who_.name, "", {}); }
 
-void Audit::log_out(Done<Status> done) const {
+void AuditedAdmin::log_out(Done<Status> done) const {
   auto revoked = [self = *this, done = std::move(done)](Status status) {
     self.note("log_out", self.who_.name, status.ok() ? "" : "not revoked: " + status.message, {});
     done(std::move(status));
@@ -289,20 +293,20 @@ void Audit::log_out(Done<Status> done) const {
   revoke_session_tokens(service_->catalog(), who_.name, std::move(revoked));
 }
 
-void Audit::warn(std::string_view advice) const {
+void AuditedAdmin::warn(std::string_view advice) const {
   const LogField fields[] = {{"advice", advice}};
   log({LogLevel::warn, "security_warning", fields});
 }
 
-void Audit::note(std::string_view action, std::string_view resource, std::string_view details,
-                 const Status& status) const {
+void AuditedAdmin::note(std::string_view action, std::string_view resource,
+                        std::string_view details, const Status& status) const {
   detail::guarded([&] {  // the client must get its reply
     stream::log_audit(logger_.get(),
                       {action, resource, details, who_.to_text(), who_.host, listener_}, status);
   });
 }
 
-void Audit::log(const LogEvent& event) const {
+void AuditedAdmin::log(const LogEvent& event) const {
   if (logger_ && event.level >= logger_->level()) detail::guarded([&] { logger_->log(event); });
 }
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "stream/client/queue_status.hpp"
+#include "stream/admin/queue_status.hpp"
 
 namespace varve::inline v0::stream {
 

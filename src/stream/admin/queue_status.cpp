@@ -1,4 +1,4 @@
-#include "stream/client/queue_status.hpp"
+#include "stream/admin/queue_status.hpp"
 
 #include <algorithm>
 #include <set>
@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "stream/admin/group_lag.hpp"
+#include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
-#include "stream/client/group_lag.hpp"
-#include "stream/client/topic_replication.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 

@@ -1,4 +1,4 @@
-#include "stream/client/topic_replication.hpp"
+#include "stream/admin/topic_replication.hpp"
 
 #include <algorithm>
 #include <limits>
