@@ -12,6 +12,10 @@
 # makes <target>, known as varve::<name> here and to find_package(varve COMPONENTS <name>). Static or
 # shared is BUILD_SHARED_LIBS' choice.
 #
+#   varve_use_utf8(<target>)
+#
+# lets <target> include common/utf8.hpp. Its users need no utfcpp, which has only headers.
+#
 #   varve_drop_unused_code(<target>)
 #
 # makes a program that links the static <target> leave out the functions and data that it does not use.
@@ -87,6 +91,18 @@ function(varve_add_component name)
   if(VARVE_INSTALL)
     varve_install_component()
   endif()
+endfunction()
+
+function(varve_use_utf8 target)
+  if(NOT TARGET utf8cpp AND NOT TARGET utf8cpp::utf8cpp)
+    find_package(utf8cpp REQUIRED)
+  endif()
+  set(utf8 utf8cpp)
+  if(TARGET utf8cpp::utf8cpp)
+    set(utf8 utf8cpp::utf8cpp)
+  endif()
+  target_include_directories(${target} SYSTEM
+                             PRIVATE $<TARGET_PROPERTY:${utf8},INTERFACE_INCLUDE_DIRECTORIES>)
 endfunction()
 
 # Uses the variables of varve_add_component, the only caller.

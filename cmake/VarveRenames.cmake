@@ -1,6 +1,6 @@
 # Gives the header-only libraries that varve compiles into itself names of their own. Otherwise the
 # linker merges their inline functions with those of a host that uses another version or other
-# macros. A library that only one source file includes is renamed in that file.
+# macros. A library that only one file includes is renamed in that file.
 
 set(varve_renames
     nlohmann

@@ -44,3 +44,4 @@ target_link_libraries(
 target_include_directories(
   varve_auth SYSTEM
   PRIVATE $<TARGET_PROPERTY:nlohmann_json::nlohmann_json,INTERFACE_INCLUDE_DIRECTORIES>)
+varve_use_utf8(varve_auth)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "auth/acl_names.hpp"
+#include "common/text.hpp"
 #include "stream/api/topics.hpp"
 
 namespace varve::inline v0::auth {
@@ -18,7 +19,7 @@ bool has_text(std::string_view text, std::string_view part) {
 
 // The remedy for the mistake that the name suggests, if any.
 std::string_view name_advice(std::string_view name, bool may_have_commas = false) {
-  if (name.starts_with(' ') || name.ends_with(' ') || name.starts_with("\xEF\xBB\xBF") ||
+  if (name.starts_with(' ') || name.ends_with(' ') || name.starts_with(common::utf8_mark) ||
       std::ranges::any_of(name, is_control_character))
     return "remove the white space or invisible characters";
   if (name.starts_with('"') || name.starts_with('\'')) return "remove the quotes";

@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
 #include <system_error>
 
 #include "common/curl.hpp"
+#include "common/text_file.hpp"
 #include "options/checks.hpp"
-#include "options/text_encoding.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -21,15 +20,13 @@ Error key_source_error(std::string why) {
   return {std::make_error_code(std::errc::io_error), std::move(why)};
 }
 
-Result<std::string> read_small_file(const std::filesystem::path& file) {
-  std::error_code error;  // also for a pipe, which could block forever
-  const auto size = std::filesystem::file_size(file, error);
-  if (error) return key_source_error(error.message());
-  if (size > key_set_bytes_max) return key_source_error("the file is larger than 1 MiB");
-  std::string content(size, '\0');
-  if (std::ifstream(file, std::ios::binary).read(content.data(), std::ssize(content)))
-    return content;
-  return key_source_error("the file cannot be read; check its permissions");
+Result<std::string> read_regular_file(const std::filesystem::path& file) {
+  std::error_code ignored;
+  if (std::filesystem::is_other(file, ignored))  // a pipe could block forever
+    return key_source_error(file.string() + " is not a regular file");
+  auto text = common::read_text_file(file);
+  if (!text) return key_source_error(text.error().context());
+  return text;
 }
 
 bool is_loopback_url(const std::string& url) {
@@ -88,30 +85,20 @@ Result<void> check_key_url(const TokenOptions& options) {
 }
 
 Result<std::string> read_key_set(const TokenOptions& options, const std::atomic<bool>& cancelled) {
-  if (auto narrow =
-          refuse_wide_file(options.jwks_file.empty() ? options.authority : options.jwks_file);
-      !narrow)
-    return key_source_error(narrow.error().context());
   if (options.jwks_file.empty()) return download_key_set(options, cancelled);
-  return read_small_file(options.jwks_file);
+  return read_regular_file(options.jwks_file);
 }
 
 Result<std::string> read_key_set_token(const TokenOptions& options) {
   if (options.jwks_token_file.empty()) return std::string();
-  const auto refuse = [&](const std::string& why) {
-    return Error(Errc::invalid_argument,
-                 "jwks_token_file " + options.jwks_token_file.string() + ": " + why);
-  };
-  auto content = read_small_file(options.jwks_token_file);
-  if (!content) return refuse(content.error().context());
-  if (const auto wide = WideEncoding::of(*content)) return refuse(wide->refusal("the file"));
-  std::string& token = *content;
-  if (token.starts_with("\xEF\xBB\xBF")) token.erase(0, 3);
-  token.erase(token.find_last_not_of(" \t\r\n") + 1);
-  token.erase(0, token.find_first_not_of(" \t\r\n"));
+  const auto content = read_regular_file(options.jwks_token_file);
+  if (!content)
+    return Error(Errc::invalid_argument, "jwks_token_file: " + content.error().context());
+  const std::string_view token = common::trimmed(*content);
   if (token.empty() || std::ranges::any_of(token, [](char c) { return c <= ' ' || c > '~'; }))
-    return refuse("expected one token and nothing else");
-  return content;
+    return Error(Errc::invalid_argument, "jwks_token_file " + options.jwks_token_file.string() +
+                                             ": expected one token and nothing else");
+  return std::string(token);
 }
 
 }  // namespace varve::inline v0::auth

@@ -14,16 +14,11 @@
 #include <string_view>
 
 #include "c/modules.hpp"
+#include "common/text.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::c {
 namespace {
-
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view space = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(space), text.size()));
-  return text.substr(0, text.find_last_not_of(space) + 1);
-}
 
 // The value of one setting. Its members convert it, or return an error that names the setting.
 struct Value {
@@ -174,7 +169,8 @@ Result<void> apply_setting(std::string_view text, std::span<const Setting<Target
   if (equals == std::string_view::npos)
     return Error(Errc::invalid_argument,
                  "write the setting '" + std::string(text) + "' as name=value");
-  const Value value{trimmed(text.substr(0, equals)), trimmed(text.substr(equals + 1))};
+  const Value value{common::trimmed(text.substr(0, equals)),
+                    common::trimmed(text.substr(equals + 1))};
   for (const auto& setting : known)
     if (setting.name == value.name) return setting.apply(value, options);
 

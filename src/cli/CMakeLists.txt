@@ -3,7 +3,6 @@
 find_package(CLI11 REQUIRED)
 find_package(date REQUIRED)
 find_package(nlohmann_json REQUIRED)
-find_package(utf8cpp REQUIRED)
 
 # All but main, so that tests can reach it.
 file(GLOB sources CONFIGURE_DEPENDS *.cpp *.hpp)
@@ -15,7 +14,8 @@ add_library(varve_cli_parts STATIC ${sources})
 target_link_libraries(
   varve_cli_parts
   PUBLIC varve::core fmt::fmt nlohmann_json::nlohmann_json
-  PRIVATE CLI11::CLI11 date::date $<IF:$<TARGET_EXISTS:utf8cpp::utf8cpp>,utf8cpp::utf8cpp,utf8cpp>)
+  PRIVATE CLI11::CLI11 date::date)
+varve_use_utf8(varve_cli_parts)
 varve_use_json(varve_cli_parts)
 target_include_directories(varve_cli_parts PUBLIC "${PROJECT_SOURCE_DIR}/src")
 # These have heavy headers of their own and rarely change.

@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <unistd.h>
-#include <utf8.h>
 
 #include <algorithm>
 #include <array>
@@ -10,33 +9,17 @@
 
 #include <fmt/format.h>
 
-#include "options/text_encoding.hpp"
+#include "common/text.hpp"
+#include "common/utf8.hpp"
 
 namespace varve::cli {
 namespace {
 
 constexpr std::size_t input_read_bytes = 256 * 1024;
-constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
-
-// Lines may be binary, so their first bytes prove nothing. Text has no NUL or other unusual control
-// characters and no broken surrogates. It has some ASCII and, without a byte order mark, a line end.
-bool is_wide_text(const WideEncoding& wide, std::string_view input) {
-  constexpr std::size_t units_max = 4096;
-  bool has_evidence = false;
-  bool in_pair = false;
-  for (std::size_t i = 0; i < std::min(input.size() / wide.unit_bytes, units_max); ++i) {
-    const std::uint32_t code = wide.unit(input, i);
-    const bool is_control = code < 0x07 || (code > 0x0D && code < 0x1A);
-    if (is_control || code > 0x10FFFF || in_pair != (code >= 0xDC00 && code < 0xE000)) return false;
-    in_pair = code >= 0xD800 && code < 0xDC00;
-    if (wide.has_mark ? WideEncoding::is_ascii_text(code) : code == 0x0A) has_evidence = true;
-  }
-  return has_evidence;
-}
 
 // Files that were joined have a byte order mark at the start of any line.
 std::string_view without_windows_marks(std::string_view line) {
-  if (line.starts_with(byte_order_mark)) line.remove_prefix(byte_order_mark.size());
+  line = common::without_mark(line);
   if (line.ends_with('\r')) line.remove_suffix(1);
   return line;
 }
@@ -49,7 +32,8 @@ std::string_view key_oddity(std::string_view key) {
       key.ends_with("\xC2\xA0"))
     return "starts or ends with white space, which is stored as part of it";
   if (key.front() == '"') return "starts with a quote, which is stored as part of it";
-  if (!utf8::is_valid(key.begin(), key.end())) return "is not valid UTF-8 and is stored as it is";
+  if (!varve_utf8::is_valid(key.begin(), key.end()))
+    return "is not valid UTF-8 and is stored as it is";
   return {};
 }
 
@@ -78,21 +62,11 @@ Result<RecordInput::State> RecordInput::fill(const StopSignals& stop, int timeou
 }
 
 Result<std::optional<InputRecord>> RecordInput::next() {
-  if (line_ == 1 && !format_.raw)
-    if (const Result<void> checked = check_encoding(); !checked) return checked.error();
+  if (line_ == 1 && !format_.raw && common::has_wide_mark(rest()))
+    return error_here(Errc::invalid_argument,
+                      fmt::format("the input is UTF-16 or UTF-32; convert it to UTF-8 with iconv{}",
+                                  format_.json ? "" : ", or keep its bytes with --raw"));
   return format_.json ? next_json() : next_line();
-}
-
-Result<void> RecordInput::check_encoding() const {
-  const auto wide = WideEncoding::of(rest());
-  if (!wide) return {};
-  const std::string refusal = wide->refusal("the input");
-  if (format_.json) return error_here(Errc::invalid_argument, refusal);
-  const bool has_line = ended_ || rest().find('\n', scanned_) != std::string_view::npos;
-  if ((wide->has_mark && !format_.key_separator.empty()) ||
-      (has_line && is_wide_text(*wide, rest())))
-    return error_here(Errc::invalid_argument, refusal + ", or keep its bytes with --raw");
-  return {};
 }
 
 Result<std::optional<InputRecord>> RecordInput::next_line() {
@@ -102,7 +76,7 @@ Result<std::optional<InputRecord>> RecordInput::next_line() {
   // A line that a signal or an error cut short is never returned.
   if (end == std::string_view::npos && (!ended_ || text.empty())) {
     scanned_ = line.size();
-    const std::size_t not_stored = format_.key_separator.size() + byte_order_mark.size() + 1;
+    const std::size_t not_stored = format_.key_separator.size() + common::utf8_mark.size() + 1;
     if (line.size() > limits_.record_bytes + not_stored) return too_large();
     return std::optional<InputRecord>();
   }
@@ -166,15 +140,15 @@ Result<std::optional<InputRecord>> RecordInput::next_json() {
 bool RecordInput::skip_to_json_record() {
   while (!rest().empty()) {
     const char c = rest().front();
-    if (rest().starts_with(byte_order_mark)) {
-      consume(byte_order_mark.size());
+    if (rest().starts_with(common::utf8_mark)) {
+      consume(common::utf8_mark.size());
     } else if (c == (in_array_ ? ']' : '[')) {
       in_array_ = !in_array_;
       consume(1);
     } else if (c == ' ' || c == '\t' || c == '\r' || c == '\n' || c == ',') {
       consume(1);
     } else {
-      return ended_ || !byte_order_mark.starts_with(rest());
+      return ended_ || !common::utf8_mark.starts_with(rest());
     }
   }
   return false;

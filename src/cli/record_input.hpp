@@ -62,7 +62,6 @@ class RecordInput {
     std::vector<Header> headers{};
   };
 
-  Result<void> check_encoding() const;
   Result<std::optional<InputRecord>> next_line();
   Result<std::optional<InputRecord>> next_json();
   Record split_key(std::string_view line);

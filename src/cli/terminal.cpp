@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
-#include <utf8.h>
 
 #include <algorithm>
 #include <array>
@@ -17,6 +16,8 @@
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "common/utf8.hpp"
 
 namespace varve::cli {
 namespace {
@@ -67,7 +68,7 @@ bool wait_for_room() {
 void append_visible_utf8(std::string& out, std::string_view text) {
   for (const char* at = text.data(); at != text.data() + text.size();) {
     const char* const begin = at;
-    const std::uint32_t code = utf8::unchecked::next(at);
+    const std::uint32_t code = varve_utf8::unchecked::next(at);
     const bool reorders = (code >= 0x202A && code <= 0x202E) || (code >= 0x2066 && code <= 0x2069);
     if (code == '\n' || code == '\r')
       out += code == '\n' ? "\\n" : "\\r";
@@ -85,7 +86,7 @@ void append_visible_utf8(std::string& out, std::string_view text) {
 void append_visible(std::string& out, std::string_view text) {
   while (!text.empty()) {
     const auto valid =
-        static_cast<std::size_t>(utf8::find_invalid(text.begin(), text.end()) - text.begin());
+        static_cast<std::size_t>(varve_utf8::find_invalid(text.begin(), text.end()) - text.begin());
     append_visible_utf8(out, text.substr(0, valid));
     if (valid == text.size()) return;
     out += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[valid]));

@@ -15,3 +15,4 @@ target_link_libraries(
   varve_encrypt
   PUBLIC varve::core
   PRIVATE OpenSSL::Crypto)
+varve_use_utf8(varve_encrypt)

@@ -8,11 +8,6 @@ if(NOT TARGET fmt::fmt)
 endif()
 # gRPC's package also finds Protobuf and Abseil, in the way that gRPC was built with them.
 find_package(gRPC CONFIG REQUIRED)
-find_package(utf8cpp REQUIRED)
-set(utf8 utf8cpp)
-if(TARGET utf8cpp::utf8cpp)
-  set(utf8 utf8cpp::utf8cpp)
-endif()
 
 set(schema "${PROJECT_SOURCE_DIR}/proto/varve/v1/broker.proto")
 set(generated "${CMAKE_CURRENT_BINARY_DIR}/varve/v1/broker.pb")
@@ -53,8 +48,8 @@ varve_add_component(
   PKG_CONFIG_STATIC_REQUIRES "libssl" "libcrypto" "fmt" "grpc++" "protobuf"
   PKG_CONFIG_LIBS "-lgrpc++_reflection")
 add_dependencies(varve_grpc varve_grpc_generated)
-target_include_directories(varve_grpc SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}"
-                                                     $<TARGET_PROPERTY:${utf8},INTERFACE_INCLUDE_DIRECTORIES>)
+target_include_directories(varve_grpc SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+varve_use_utf8(varve_grpc)
 target_link_libraries(
   varve_grpc
   PUBLIC varve::stream varve::auth

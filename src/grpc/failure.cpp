@@ -1,12 +1,9 @@
 #include "grpc/failure.hpp"
 
-// See cmake/VarveRenames.cmake.
-#define utf8 varve_utf8  // NOLINT(readability-identifier-naming): it replaces a namespace
-#include <utf8.h>
-#undef utf8
-
 #include <iterator>
 #include <utility>
+
+#include "common/utf8.hpp"
 
 namespace varve::inline v0::grpc {
 namespace {

@@ -8,26 +8,22 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "common/text.hpp"
 #include "http/failure.hpp"
-#include "options/text_encoding.hpp"
 
 namespace varve::inline v0::http {
 
 void refuse_wide_request(std::string_view text) {
-  if (const auto wide = WideEncoding::of(text))
-    throw Failure(415, "unsupported_encoding", wide->refusal("the request"));
+  if (common::has_wide_mark(text))
+    throw Failure(415, "unsupported_encoding", "the request is UTF-16 or UTF-32; send it as UTF-8");
 }
 
 InputJson parse_input(std::string_view text) {
   refuse_wide_request(text);
+  text = common::without_mark(text);
   if (const auto checked = json_form::check_json(text, {.depth = 32}); !checked)
     throw Failure(400, "invalid_json", checked.error().context());
   return InputJson::parse(text);
-}
-
-std::string_view without_bom(std::string_view text) {
-  constexpr std::string_view bom = "\xEF\xBB\xBF";
-  return text.starts_with(bom) ? text.substr(bom.size()) : text;
 }
 
 std::optional<std::int64_t> to_integer(std::string_view text) {

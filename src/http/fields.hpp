@@ -18,14 +18,11 @@ namespace varve::inline v0::http {
 // Has sorted keys, so that parsing many of them is quick.
 using InputJson = nlohmann::json;
 
-// Throws if the text begins as UTF-16 or UTF-32 does.
+// Throws if the text has the byte order mark of UTF-16 or UTF-32.
 void refuse_wide_request(std::string_view text);
 
-// Parses one value of at most 32 levels.
+// Parses one value of at most 32 levels, which may have a byte order mark.
 InputJson parse_input(std::string_view text);
-
-// `text` without a byte order mark.
-std::string_view without_bom(std::string_view text);
 
 std::optional<std::int64_t> to_integer(std::string_view text);
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/text.hpp"
 #include "http/append.hpp"
 #include "http/message.hpp"
 #include "json/json_text.hpp"
@@ -162,7 +163,7 @@ void JsonCall::parse(std::string_view line, const std::string& default_topic) {
   if (closes) throw Failure(400, "invalid_json", "this port does not speak HTTP");
   spend_rate();
   hold_memory(line.size());
-  request_ = std::make_shared<const InputJson>(parse_input(without_bom(line)));
+  request_ = std::make_shared<const InputJson>(parse_input(line));
   const Fields fields(*request_);
   const std::string action = fields.required_text("action");
   for (const std::string_view known : {"write", "read", "login"})
@@ -170,7 +171,7 @@ void JsonCall::parse(std::string_view line, const std::string& default_topic) {
   if (name != action || name == "unknown")
     throw invalid_field("action", "must be write, read or login");
   metadata_ = json_form::compact_json(
-      json_form::find_field(without_bom(line), "metadata").value_or("null"));
+      json_form::find_field(common::without_mark(line), "metadata").value_or("null"));
   topic_name = fields.text("topic").value_or(default_topic);
   traceparent = fields.text("traceparent").value_or("");
   if (name == "write") request_kind = stream::CompletedRequest::Kind::produce;

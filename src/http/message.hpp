@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/text.hpp"
+
 namespace varve::inline v0::http {
 
 using NamedValues = std::vector<std::pair<std::string, std::string>>;
@@ -30,11 +32,7 @@ struct Response {
 
 std::optional<std::string> find_value(const NamedValues& values, std::string_view name);
 
-std::string lower_case(std::string_view text);  // ASCII only
-
-std::vector<std::string_view> split_at(std::string_view text, char separator);
-
-// Decodes %XX, and replaces an unescaped '+' with `plus`. Throws a Failure.
-std::string percent_decoded(std::string_view text, char plus = '+');
+using common::lower_case;
+using common::split_at;
 
 }  // namespace varve::inline v0::http

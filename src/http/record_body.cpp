@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/text.hpp"
 #include "http/failure.hpp"
 #include "http/fields.hpp"
 #include "http/message.hpp"
@@ -97,7 +98,7 @@ void take_envelope(std::string_view& rest, DataFormat format,
 std::vector<json_form::JsonRecord> parse_record_body(std::string_view body,
                                                      std::string_view content_type) {
   refuse_wide_request(body);
-  std::string_view rest = without_bom(body);
+  std::string_view rest = common::without_mark(body);
   std::vector<json_form::JsonRecord> records;
   if (take_mark(rest, '[')) {
     take_array(rest, DataFormat::native, records);

@@ -73,6 +73,13 @@ constexpr Route route_table[] = {
     {"GET", "/console/{file}", "get_console_file", get_console_file, "", false, true},
 };
 
+std::string decoded_url_part(std::string_view text, char plus = '+') {
+  common::PercentDecoded decoded = common::percent_decoded(text, plus);
+  if (decoded.is_valid) return std::move(decoded.text);
+  throw Failure(400, "invalid_request",
+                in_quotes(text) + " has invalid percent-encoding; write '%' as %25");
+}
+
 std::optional<NamedValues> match_path(std::string_view pattern,
                                       const std::vector<std::string_view>& segments) {
   const std::vector<std::string_view> wanted = split_at(pattern, '/');
@@ -81,7 +88,7 @@ std::optional<NamedValues> match_path(std::string_view pattern,
   for (std::size_t i = 0; i < wanted.size(); ++i) {
     if (wanted[i].starts_with('{') && !segments[i].empty()) {
       variables.emplace_back(wanted[i].substr(1, wanted[i].size() - 2),
-                             percent_decoded(segments[i]));
+                             decoded_url_part(segments[i]));
     } else if (wanted[i] != segments[i]) {
       return std::nullopt;
     }
@@ -96,13 +103,13 @@ NamedValues parse_query(const Route& route, std::string_view query, char plus) {
   for (const std::string_view item : split_at(query, '&')) {
     if (item.empty()) continue;
     const std::size_t equals = std::min(item.find('='), item.size());
-    const std::string key = percent_decoded(item.substr(0, equals));
+    const std::string key = decoded_url_part(item.substr(0, equals));
     if (std::find(known.begin(), known.end(), key) == known.end())
       throw invalid_field(key, fmt::format("is not a parameter of this route, which has {}",
                                            route.parameters.empty() ? "none" : route.parameters));
     if (find_value(values, key)) throw invalid_field(key, "occurs twice");
     if (equals + 1 < item.size())
-      values.emplace_back(key, percent_decoded(item.substr(equals + 1), plus));
+      values.emplace_back(key, decoded_url_part(item.substr(equals + 1), plus));
   }
   return values;
 }

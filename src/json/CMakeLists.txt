@@ -3,15 +3,14 @@
 
 find_package(date REQUIRED)
 find_package(nlohmann_json REQUIRED)
-find_package(utf8cpp REQUIRED)
 if(NOT TARGET fmt::fmt)
   find_package(fmt 9 REQUIRED)
 endif()
 
 add_library(varve_json OBJECT json_text.cpp record_json.cpp)
 target_link_libraries(
-  varve_json PRIVATE varve::core fmt::fmt nlohmann_json::nlohmann_json date::date
-                     $<IF:$<TARGET_EXISTS:utf8cpp::utf8cpp>,utf8cpp::utf8cpp,utf8cpp>)
+  varve_json PRIVATE varve::core fmt::fmt nlohmann_json::nlohmann_json date::date)
+varve_use_utf8(varve_json)
 target_include_directories(varve_json PRIVATE "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(
   varve_json

@@ -5,6 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/text.hpp"
+
 namespace varve::inline v0::json_form {
 namespace {
 
@@ -52,9 +54,7 @@ std::string_view take_value(std::string_view& rest) {
 }
 
 std::string_view root_value(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-  skip_space(text);
-  return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+  return common::trimmed(common::without_mark(text));
 }
 
 std::string unquoted(std::string_view value) {

@@ -2,10 +2,8 @@
 
 // See cmake/VarveRenames.cmake.
 #define date varve_date  // NOLINT(readability-identifier-naming): it replaces a namespace
-#define utf8 varve_utf8  // NOLINT(readability-identifier-naming): it replaces a namespace
 
 #include <date/date.h>
-#include <utf8.h>
 
 #include <algorithm>
 #include <charconv>
@@ -20,6 +18,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/base64.hpp"
+#include "common/utf8.hpp"
 #include "json/json_text.hpp"
 #include "varve/detail/base/error_facts.hpp"
 
@@ -398,7 +397,7 @@ std::optional<std::string> format_rfc3339(Timestamp time) {
 
 Json json_of(Bytes bytes) {
   const std::string_view characters = text(bytes);
-  if (utf8::is_valid(characters.begin(), characters.end())) return std::string(characters);
+  if (varve_utf8::is_valid(characters.begin(), characters.end())) return std::string(characters);
   return {{"base64", common::to_base64(text(bytes))}};
 }
 

@@ -3,14 +3,11 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
-#include <array>
-#include <cerrno>
-#include <cstdio>
 #include <ctime>
 #include <memory>
 #include <system_error>
 
-#include "options/text_encoding.hpp"
+#include "common/read_file.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::net {
@@ -20,20 +17,8 @@ using PemInput = std::unique_ptr<BIO, decltype(&BIO_free)>;
 using OwnedCertificate = std::unique_ptr<X509, decltype(&X509_free)>;
 
 Result<std::string> read_pem_file(const std::filesystem::path& path) {
-  constexpr std::size_t bytes_max = std::size_t{16} << 20;
-  const auto failed = [&](int code) {
-    return Error(std::error_code(code, std::system_category()), path.string());
-  };
-  const auto release = [](std::FILE* opened) { std::fclose(opened); };
-  const std::unique_ptr<std::FILE, decltype(release)> file(std::fopen(path.c_str(), "rbe"),
-                                                           release);
-  if (!file) return failed(errno);
   std::string content;
-  std::array<char, 4096> part{};
-  while (const std::size_t size = std::fread(part.data(), 1, part.size(), file.get()))
-    if (content.append(part.data(), size).size() > bytes_max) return failed(EFBIG);
-  if (std::ferror(file.get()) != 0) return failed(errno);
-  VARVE_TRY(refuse_wide_text(content, path.string()));
+  VARVE_TRY(common::read_file(path, content, std::size_t{16} << 20));
   return content;
 }
 

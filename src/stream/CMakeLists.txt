@@ -234,3 +234,4 @@ target_link_libraries(
 if(TARGET varve_tier)
   target_link_libraries(varve_stream PUBLIC varve::tier)
 endif()
+varve_use_utf8(varve_stream)

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "common/curl.hpp"
-#include "options/text_encoding.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::telemetry {
@@ -114,8 +113,6 @@ Result<void> TracingOptions::check() const {
   if (!ca_file.empty() && !std::ifstream(ca_file))
     return bad_option("ca_file cannot be read: " + ca_file.string());
   if (const auto url = traces_url(endpoint); !url) return url.error();
-  if (const auto narrow = refuse_wide_file(ca_file); !narrow)
-    return bad_option("ca_file cannot be read: " + narrow.error().context());
   return {};
 }
 

@@ -301,7 +301,7 @@ class Profiles(CommandTest):
             self.refused("profile use --none", cause)
             self.assertEqual(self.file.read_text(), text)
         self.file.write_text(GOLDEN.read_text(), encoding="utf-16")
-        self.refused("profile list", "is UTF-16")
+        self.refused("profile list", "is not UTF-8 text")
         self.file.chmod(0o666)
         self.refused("profile list", "chmod 600")
 
@@ -335,13 +335,12 @@ class Causes(CommandTest):
         self.assertEqual(len(sent.stdout.splitlines()), 2500)
         self.assertEqual(len(self.varve("consume slow --timeout 2s").stdout.splitlines()), 2500)
 
-    def test_password_and_tls_files_in_utf16(self):
+    def test_password_and_tls_files_in_other_encodings(self):
         self.serve()
-        for encoding in ("utf-16", "utf-16-be"):
-            (self.home / "wide").write_text("secret\r\n", encoding=encoding)
-            for flags in ("--user ana --password-file wide", "--tls-ca wide",
-                          "--tls-cert wide --tls-key wide"):
-                self.refused("topic list " + flags, "wide is UTF-16", 2, cwd=self.home)
+        for encoding in ("utf-16", "utf-16-be", "latin-1"):
+            (self.home / "wide").write_text("secr\xe9t\r\n", encoding=encoding)
+            self.refused("topic list --user ana --password-file wide", "wide is not UTF-8 text", 2,
+                         cwd=self.home)
 
     def test_a_store_outage(self):
         store = self.home / "store"

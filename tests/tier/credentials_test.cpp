@@ -69,6 +69,9 @@ TEST_CASE("credentials: variables come before profiles, which are read as people
   rig.file(".aws/credentials", "[default]\naws_access_key_id=rotated\naws_secret_access_key=S\n");
   rig.bucket.script({service_error(403, "InvalidAccessKeyId")});
   CHECK(rig.signer(*store) == "rotated/eu-west-1/");
+
+  rig.file(".aws/config", std::string("\xFF\xFE[\0", 4));
+  CHECK(mentions(error_of(rig.open(variables)), "is not UTF-8 text"));
 }
 
 TEST_CASE("credentials: web identity exchanges the current token, and again when refused",

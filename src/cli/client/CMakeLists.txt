@@ -52,6 +52,7 @@ add_library(
   user.cpp
   wire_client.cpp)
 target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")
+varve_use_utf8(varve_cli_client)
 target_link_libraries(varve_cli_client PRIVATE varve::kafka fmt::fmt nlohmann_json::nlohmann_json
                                                OpenSSL::SSL RdKafka::rdkafka re2::re2)
 target_compile_definitions(varve_cli_client PRIVATE VARVE_CLI_CLIENT)

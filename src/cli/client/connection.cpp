@@ -9,15 +9,14 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
-#include <fstream>
 
 #include <fmt/format.h>
 
 #include "cli/parse.hpp"
 #include "cli/terminal.hpp"
 #include "common/loopback.hpp"
+#include "common/text_file.hpp"
 #include "diagnosis.hpp"
-#include "options/text_encoding.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -34,14 +33,11 @@ Error unreadable(std::string_view flag, const std::filesystem::path& file) {
 }
 
 Result<std::string> first_line_of(const PasswordSource& source) {
-  std::ifstream file(source.file, std::ios::binary);
-  std::array<char, password_bytes_max + 8> buffer{};
-  if (!file.is_open() || file.read(buffer.data(), buffer.size()).bad())
-    return unreadable(source.flag, source.file);
-  std::string_view line(buffer.data(), static_cast<std::size_t>(file.gcount()));
-  if (auto narrow = refuse_wide_text(line, source.file.string()); !narrow) return narrow.error();
-  if (line.starts_with("\xEF\xBB\xBF")) line.remove_prefix(3);
-  return std::string(line.substr(0, line.find_first_of("\r\n")));
+  const auto text = common::read_text_file(source.file);
+  if (!text)
+    return Error(Errc::invalid_argument,
+                 fmt::format("{}: {}", source.flag, text.error().context()));
+  return text->substr(0, text->find_first_of("\r\n"));
 }
 
 // Restores the echo even if the user presses Ctrl-C.
@@ -92,7 +88,6 @@ Result<void> complete_connection(Connection& connection) {
         std::pair{"--tls-key", connection.tls_key}}) {
     if (file.empty()) continue;
     if (::access(file.c_str(), R_OK) != 0) return unreadable(flag, file);
-    if (auto narrow = refuse_wide_file(file); !narrow) return narrow;
     connection.tls = true;
   }
   if (connection.user.empty()) return {};

@@ -9,12 +9,11 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 
 #include <fmt/format.h>
 
 #include "client.hpp"
-#include "options/text_encoding.hpp"
+#include "common/text_file.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -94,11 +93,9 @@ Result<Profiles> load_profiles() {
   // The file decides where a password is sent.
   if ((status.st_mode & (S_IWGRP | S_IWOTH)) != 0)
     return profiles_error(path, "other users can change it; check it, then run 'chmod 600' on it");
-  if (const auto narrow = refuse_wide_file(path); !narrow)
-    return broker_error(narrow.error().context());
-  std::ifstream file(path);
-  if (!file.is_open()) return profiles_io_error(path);
-  return decode_profiles(path, nlohmann::json::parse(file, nullptr, false));
+  const auto text = common::read_text_file(path);
+  if (!text) return broker_error("cannot use the profiles: " + text.error().context());
+  return decode_profiles(path, nlohmann::json::parse(*text, nullptr, false));
 }
 
 Result<void> change_profiles(const std::function<Result<void>(Profiles&)>& change) {

@@ -1,23 +1,15 @@
 #include "config_file.hpp"
 
-#include <utf8.h>
-
-#include <cctype>
-#include <cerrno>
-#include <cstdio>
 #include <iterator>
-#include <memory>
 #include <set>
-#include <system_error>
 
 #include <fmt/format.h>
 
-#include "options/text_encoding.hpp"
+#include "common/text_file.hpp"
 
 namespace varve::cli::serve {
 namespace {
 
-constexpr std::size_t text_file_bytes_max = std::size_t{1} << 20;
 constexpr const char* not_an_object =
     R"(expected a JSON object such as {"kafka": {"listen": "127.0.0.1:9092"}})";
 
@@ -25,17 +17,21 @@ Error file_error(const std::filesystem::path& file, std::string_view why) {
   return {Errc::invalid_argument, fmt::format("{}: {}", file.string(), why)};
 }
 
-std::optional<std::string> utf16_to_utf8(const WideEncoding& wide, std::string_view bytes) {
+// Converts UTF-16 that has a byte order mark. If it is invalid it stays, and is then no UTF-8 either.
+void convert_utf16(std::string& bytes) {
+  const std::size_t high = bytes.starts_with("\xFE\xFF") ? 0 : 1;
+  if (!common::has_wide_mark(bytes) || bytes.size() % 2 != 0) return;
   std::u16string units;
-  for (std::size_t i = 0; i < bytes.size() / 2; ++i)
-    units += static_cast<char16_t>(wide.unit(bytes, i));
+  for (std::size_t at = 0; at < bytes.size(); at += 2)
+    units += static_cast<char16_t>(static_cast<unsigned char>(bytes[at + high]) << 8 |
+                                   static_cast<unsigned char>(bytes[at + 1 - high]));
   std::string text;
   try {
-    utf8::utf16to8(units.begin(), units.end(), std::back_inserter(text));
-  } catch (const utf8::exception&) {
-    return std::nullopt;
+    varve_utf8::utf16to8(units.begin(), units.end(), std::back_inserter(text));
+  } catch (const varve_utf8::exception&) {
+    return;
   }
-  return text;
+  bytes = std::move(text);
 }
 
 // The end of the comment that starts at `at`, or `at` if none does.
@@ -62,27 +58,6 @@ void blank_extensions(std::string& text) {
     while (at < text.size() && text[at] != '"') at += text[at] == '\\' ? 2U : 1U;
     ++at;
   }
-}
-
-// Guesses the format of a file that is not JSON, from its first line after the comments. Empty if
-// it is unknown, or may be meant as JSON.
-std::string_view other_format(const std::filesystem::path& file, std::string_view text) {
-  text.remove_prefix(text.find_first_not_of(" \t\r\n"));
-  const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
-  if (line.starts_with('{')) return {};
-  const std::filesystem::path extension = file.extension();
-  if (extension == ".toml") return "TOML";
-  if (extension == ".properties") return "a properties file";
-  if (extension == ".yaml" || extension == ".yml" || line.starts_with("---")) return "YAML";
-  if (line.starts_with('<')) return "XML";
-  if (line.starts_with('[')) {
-    const bool is_section =
-        line.size() > 1 && std::isalpha(static_cast<unsigned char>(line[1])) != 0;
-    return is_section ? "TOML or INI" : "";
-  }
-  const std::size_t separator = line.find_first_of(":=");
-  if (line.starts_with('"') || separator == std::string_view::npos) return {};
-  return line[separator] == ':' ? "YAML" : "a properties file";
 }
 
 // Applies each value as it is parsed. Unlike a JSON tree, this sees duplicate keys and the original
@@ -133,7 +108,9 @@ class ConfigReader final : public nlohmann::json::json_sax_t {
     // The library's text starts with its own error id and quotes input, which may be a password.
     const std::string_view what = e.what();
     const std::string_view text = what.substr(what.find("] ") + 2);
-    return refuse(fmt::format("is not valid JSON: {}", text.substr(0, text.find("; last read"))));
+    return refuse(
+        fmt::format("must be JSON: {}; 'varve serve DIR --print-config' prints a valid file",
+                    text.substr(0, text.find("; last read"))));
   }
 
  private:
@@ -167,40 +144,14 @@ class ConfigReader final : public nlohmann::json::json_sax_t {
 
 }  // namespace
 
-Result<std::string> read_text_file(const std::filesystem::path& file) {
-  const auto close = [](std::FILE* one) { std::fclose(one); };
-  const std::unique_ptr<std::FILE, decltype(close)> in(std::fopen(file.c_str(), "rbe"), close);
-  if (!in) return file_error(file, std::generic_category().message(errno));
-  std::string text;
-  for (std::string piece(4096, '\0'); std::feof(in.get()) == 0;) {
-    text.append(piece, 0, std::fread(piece.data(), 1, piece.size(), in.get()));
-    if (std::ferror(in.get()) != 0) return file_error(file, std::generic_category().message(errno));
-    if (text.size() > text_file_bytes_max) return file_error(file, "is larger than 1 MiB");
-  }
-  if (const auto wide = WideEncoding::of(text)) {
-    if (wide->unit_bytes != 2) return file_error(file, wide->refusal("the file"));
-    auto converted = utf16_to_utf8(*wide, text);
-    if (!converted) return file_error(file, "is not valid UTF-16; save it as UTF-8");
-    text = *std::move(converted);
-  }
-  if (text.find('\0') != std::string::npos)
-    return file_error(file, "is not text; save it as UTF-8");
-  if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
-  return text;
-}
-
 Result<void> apply_config_file(Settings& settings, const std::filesystem::path& file) {
-  auto text = read_text_file(file);
+  auto text = common::read_text_file(file, convert_utf16);
   if (!text) return text.error();
   const auto is_blank = [&] { return text->find_first_not_of(" \t\r\n") == std::string::npos; };
   // A file that a failed deployment left empty must not turn the security settings off.
   if (is_blank()) return file_error(file, "is empty; write {} to use the defaults");
   blank_extensions(*text);
   if (is_blank()) return {};
-  if (const std::string_view format = other_format(file, *text); !format.empty())
-    return file_error(file, fmt::format("looks like {}; {}. 'varve serve DIR --print-config' "
-                                        "prints all settings in that form",
-                                        format, not_an_object));
   ConfigReader reader(settings, file);
   if (nlohmann::json::sax_parse(*text, &reader)) return {};
   return file_error(file, reader.problem());

@@ -2,14 +2,10 @@
 #pragma once
 
 #include <filesystem>
-#include <string>
 
 #include "settings.hpp"
 
 namespace varve::cli::serve {
-
-// Reads up to 1 MiB of text as UTF-8. Removes a byte order mark and converts UTF-16.
-Result<std::string> read_text_file(const std::filesystem::path& file);
 
 // Nested objects and dotted keys are equivalent. Errors are Errc::invalid_argument; they name the
 // file and never quote a password.

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "auth/acl_rules.hpp"
-#include "config_file.hpp"
+#include "common/text_file.hpp"
 #include "options/checks.hpp"
 #include "server_log.hpp"
 
@@ -154,7 +154,7 @@ Result<void> SecuritySettings::resolve(const Settings& settings) {
   if (!admin_password_file_.empty()) {
     if (!admin_password_.empty())
       return invalid("set only one of auth.admin_password and auth.admin_password_file");
-    const auto text = read_text_file(admin_password_file_);
+    const auto text = common::read_text_file(admin_password_file_);
     if (!text) return text.error();
     admin_password_ = text->substr(0, text->find_first_of("\r\n"));
     if (admin_password_.empty())

@@ -6,16 +6,12 @@
 
 #include <fmt/format.h>
 
+#include "common/text.hpp"
+
 namespace varve::cli::serve {
 namespace {
 
 constexpr std::string_view variable_prefix = "VARVE_";
-
-std::string trimmed_text(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(" \t\r\n");
-  if (first == std::string_view::npos) return {};
-  return std::string(text.substr(first, text.find_last_not_of(" \t\r\n") - first + 1));
-}
 
 std::string canonical_key(std::string_view key) {
   std::string canonical = normalized(key);
@@ -129,7 +125,7 @@ Setting& Settings::add_bool(std::string key, std::optional<bool>& target) {
 
 Setting& Settings::add_text(std::string key, std::string& target) {
   const auto parse = [](std::string_view text) -> Result<std::string> {
-    return trimmed_text(text);
+    return std::string(common::trimmed(text));
   };
   return add_parsed(std::move(key), target, parse, [](const std::string& text) { return text; });
 }
@@ -145,7 +141,7 @@ Setting& Settings::add_list(std::string key, std::vector<std::string>& target) {
 
 Setting& Settings::add_path(std::string key, std::filesystem::path& target) {
   const auto set = [&target](const Value& value) -> Result<void> {
-    const std::string text = trimmed_text(*value.text);
+    const std::string text(common::trimmed(*value.text));
     target = text.empty() ? std::filesystem::path() : value.base / text;
     return {};
   };
@@ -178,7 +174,7 @@ bool Settings::is_section(std::string_view key) const {
 }
 
 Result<void> Settings::apply(std::string_view key, Value value) {
-  const std::string given = trimmed_text(key);
+  const std::string given(common::trimmed(key));
   const std::string canonical = canonical_key(given);
   std::vector<std::string> keys;
   for (const Setting& setting : all_) {
@@ -293,7 +289,7 @@ std::vector<std::string> items_of(const Value& value) {
     const char separator = part.find('=') == std::string::npos ? ',' : ';';
     std::istringstream words(part);
     for (std::string word; std::getline(words, word, separator);)
-      if (!trimmed_text(word).empty()) items.push_back(trimmed_text(word));
+      if (!common::trimmed(word).empty()) items.emplace_back(common::trimmed(word));
   }
   return items;
 }

@@ -128,7 +128,7 @@ void list_acls(Exchange& exchange) {
 
 void create_acls(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"acls"});
   const InputJson* const list = fields.find("acls");

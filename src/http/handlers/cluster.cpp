@@ -187,7 +187,7 @@ void remove_node(Exchange& exchange) {
 
 void reassign_partition(Exchange& exchange) {
   authorize_change(exchange);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"topic", "partition", "replicas"});
   const std::string name = fields.required_text("topic");

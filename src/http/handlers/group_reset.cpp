@@ -129,7 +129,7 @@ struct PreviewedReset {
 };
 
 PreviewedReset previewed_reset(const Exchange& exchange) {
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields request(body);
   request.allow_only({"offsets", "revision"});
   const InputJson* const list = request.find("offsets");
@@ -155,7 +155,7 @@ PreviewedReset previewed_reset(const Exchange& exchange) {
 void preview_group_reset(Exchange& exchange) {
   const std::string name = exchange.variable("group");
   exchange.authorize(Operation::describe, ResourceType::group, name);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"to", "time", "offset", "shift", "topic", "partitions"});
   const stream::ResetTarget target = reset_target(fields);

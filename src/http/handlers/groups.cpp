@@ -110,7 +110,7 @@ Json group_offsets(const Lags& lags) {
 
 // Checks all of them here, because the broker commits the valid ones of a request.
 std::vector<stream::CommittedOffset> offsets_to_commit(const Exchange& exchange) {
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields request(body);
   request.allow_only({"offsets"});
   const InputJson* const list = request.find("offsets");

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "auth/queue_access.hpp"
+#include "common/text.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/group_cursor.hpp"
 #include "http/handlers/handlers.hpp"
@@ -114,7 +115,7 @@ stream::ResetTarget queue_start(const Fields& fields) {
 }
 
 stream::ResendStep resend_step(const Exchange& exchange) {
-  const std::string_view text = without_bom(exchange.request.body);
+  const std::string_view text = common::without_mark(exchange.request.body);
   const InputJson body = parse_input(text.empty() ? "{}" : text);
   const Fields fields(body);
   fields.allow_only({"max", "ends", "skip_refused"});
@@ -161,7 +162,7 @@ void list_queues(Exchange& exchange) {
 }
 
 void create_queue(Exchange& exchange) {
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"name", "topics", "start", "time", "config"});
   stream::QueueChange change{stream::QueueChange::Kind::create, fields.required_text("name")};
@@ -186,7 +187,7 @@ void delete_queue(Exchange& exchange) {
 
 void alter_queue(Exchange& exchange) {
   exchange.authorize(Operation::alter_configs, ResourceType::group, exchange.variable("queue"));
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"config", "topics"});
   stream::QueueChange change{stream::QueueChange::Kind::alter, exchange.variable("queue")};

@@ -49,7 +49,7 @@ struct ParsedSearch {
 };
 
 ParsedSearch parse_search(std::string_view body, const stream::TopicMetadata& topic) {
-  const InputJson input = parse_input(body.empty() ? "{}" : without_bom(body));
+  const InputJson input = parse_input(body.empty() ? "{}" : body);
   const Fields fields(input);
   fields.allow_only({"text", "in", "ignore_case", "partitions", "from", "until", "isolation", "max",
                      "cursor", "newest_first", "truncate"});

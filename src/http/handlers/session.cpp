@@ -43,7 +43,7 @@ void create_session(Exchange& exchange) {
     throw Failure(
         409, "login_not_needed",
         "this connection needs no password; it acts as " + exchange.caller.principal.to_text());
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"user", "password"});
   const std::string user = fields.required_text("user");

@@ -73,7 +73,7 @@ Json config_preview(const stream::Catalog& catalog, const stream::TopicMetadata&
 void preview_topic_config(Exchange& exchange) {
   const auto topic = exchange.find_topic(Operation::alter_configs, exchange.variable("topic"));
   exchange.authorize(Operation::describe_configs, ResourceType::topic, topic->name);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"config"});
   stream::AlterConfigRequest request{topic->name, fields.config_changes()};
@@ -87,7 +87,7 @@ void preview_topic_config(Exchange& exchange) {
 
 void alter_topic_config(Exchange& exchange) {
   const auto topic = exchange.find_topic(Operation::alter_configs, exchange.variable("topic"));
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"config", "revision"});
   stream::AlterConfigRequest request{topic->name, fields.config_changes()};
@@ -98,7 +98,7 @@ void alter_topic_config(Exchange& exchange) {
 
 void add_partitions(Exchange& exchange) {
   const auto topic = exchange.find_topic(Operation::alter, exchange.variable("topic"));
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"partitions"});
   const auto total = static_cast<std::int32_t>(fields.required_integer("partitions", 1, INT32_MAX));

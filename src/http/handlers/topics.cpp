@@ -175,7 +175,7 @@ void list_topics(Exchange& exchange) {
 }
 
 void create_topic(Exchange& exchange) {
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   stream::CreateTopicRequest request = creation_request(exchange.service(), Fields(body));
   exchange.authorize_creation(request.name);
   const auto created = [&exchange](const stream::TopicResult& result) {

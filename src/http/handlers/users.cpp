@@ -68,7 +68,7 @@ void list_users(Exchange& exchange) {
 
 void create_user(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"name", "password", "iterations"});
   require_ok(
@@ -86,7 +86,7 @@ void create_user(Exchange& exchange) {
 
 void set_password(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
-  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const InputJson body = parse_input(exchange.request.body);
   const Fields fields(body);
   fields.allow_only({"password", "iterations"});
   const std::string name = exchange.variable("user");

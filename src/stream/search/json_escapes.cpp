@@ -3,6 +3,8 @@
 #include <charconv>
 #include <cstdint>
 
+#include "common/utf8.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
@@ -18,12 +20,9 @@ std::optional<std::uint32_t> read_escaped_unit(std::string_view data) {
 }
 
 JsonEscape escape_of_code_point(std::uint32_t code, std::size_t size) {
-  if (code < 0x80) return {size, {static_cast<char>(code)}, 1};
-  JsonEscape escape{size, {}, 2};
-  if (code >= 0x800) escape.utf8_size = code < 0x10000 ? 3 : 4;
-  for (std::size_t at = escape.utf8_size; --at > 0; code >>= 6)
-    escape.utf8[at] = static_cast<char>(0x80 | (code & 0x3F));
-  escape.utf8[0] = static_cast<char>(0xFF00u >> escape.utf8_size | code);
+  JsonEscape escape{size};
+  const char* const end = varve_utf8::unchecked::append(code, escape.utf8.data());
+  escape.utf8_size = static_cast<std::size_t>(end - escape.utf8.data());
   return escape;
 }
 

@@ -9,6 +9,7 @@
 #include <numeric>
 #include <vector>
 
+#include "common/utf8.hpp"
 #include "stream/search/json_escapes.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,35 +24,26 @@ using Lanes [[gnu::vector_size(16)]] = char;
   return lanes;
 }
 
-std::size_t utf8_size(std::wint_t letter) {
-  if (letter < 0x800) return letter < 0x80 ? 1 : 2;
-  return letter < 0x10000 ? 3 : 4;
-}
-
 std::wint_t paired_letter(std::wint_t letter, bool upper) {
   static const auto unicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   if (unicode == nullptr) return letter;
   const std::wint_t other = upper ? ::towupper_l(letter, unicode) : ::towlower_l(letter, unicode);
   const std::wint_t back = upper ? ::towlower_l(other, unicode) : ::towupper_l(other, unicode);
-  return back == letter && utf8_size(other) == utf8_size(letter) ? other : letter;
+  return back == letter ? other : letter;
 }
 
-// Bytes that are not valid UTF-8 stay as they are.
+// Bytes that are not valid UTF-8 stay as they are, and so does a letter whose pair has another size.
 void change_case(std::string& data, bool upper) {
-  const auto byte_at = [&](std::size_t at) { return static_cast<unsigned char>(data[at]); };
   const char first = upper ? 'a' : 'A';
-  for (std::size_t at = 0; at < data.size(); ++at) {
-    if (data[at] >= first && data[at] < first + 26) data[at] = static_cast<char>(data[at] ^ 0x20);
-    const auto size = static_cast<std::size_t>(std::countl_one(byte_at(at)));
-    if (size < 2 || size > 4 || size > data.size() - at) continue;
-    std::wint_t letter = byte_at(at) & (0x7Fu >> size);
-    std::size_t taken = 1;
-    for (; taken < size && byte_at(at + taken) >> 6 == 2; ++taken)
-      letter = letter << 6 | (byte_at(at + taken) & 0x3Fu);
-    if (taken != size || utf8_size(letter) != size) continue;
-    letter = paired_letter(letter, upper);
-    for (; --taken > 0; letter >>= 6) data[at + taken] = static_cast<char>(0x80 | (letter & 0x3F));
-    data[at] = static_cast<char>(0xFF00u >> size | letter);
+  const char* const end = data.data() + data.size();
+  for (char* at = data.data(); at != end; ++at) {
+    if (*at >= first && *at < first + 26) *at = static_cast<char>(*at ^ 0x20);
+    const int size = std::countl_one(static_cast<unsigned char>(*at));
+    if (size < 2 || size > end - at || !varve_utf8::is_valid(at, at + size)) continue;
+    const auto letter = paired_letter(varve_utf8::unchecked::peek_next(at), upper);
+    std::array<char, 4> pair{};
+    if (varve_utf8::unchecked::append(letter, pair.data()) == pair.data() + size)
+      std::copy_n(pair.data(), size, at);
   }
 }
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "common/text.hpp"
 #include "stream/base/memory_shares.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -117,10 +118,7 @@ Result<const Setting*> find_setting(std::string_view name) {
   return Error(Errc::invalid_config, fmt::format("unknown topic setting '{:.100}'", name));
 }
 
-std::string_view trim_spaces(std::string_view value) {
-  value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
-  return value.substr(0, value.find_last_not_of(" \t") + 1);
-}
+std::string_view trim_spaces(std::string_view value) { return common::trimmed(value, " \t"); }
 
 std::vector<std::string> split_list(std::string_view list) {
   std::vector<std::string> items;

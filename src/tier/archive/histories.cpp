@@ -40,7 +40,7 @@ void Histories::add(HistoryKey key) {
     Entry& entry = all_[key.history];
     entry.first = std::min(entry.first.value_or(offset_max), segment->offsets.begin);
     entry.end = std::max(entry.end, segment->offsets.end);
-  } else if (const auto parts = split(key.name, '_'); parts.size() == 3) {
+  } else if (const auto parts = split_at(key.name, '_'); parts.size() == 3) {
     const auto parent = to_number<std::uint64_t>(parts[1], 16);
     const auto fork = to_number<std::uint64_t>(parts[2]);
     if (!parent || !fork || *fork > offset_max.value || fork_name(*parent, {*fork}) != key.name ||

@@ -110,7 +110,7 @@ Result<ObjectHeader> decode_header(Bytes object, std::string_view key) {
 }
 
 std::optional<ArchivedSegment> parse_object_name(std::string_view name) {
-  const auto parts = split(name, '_');
+  const auto parts = split_at(name, '_');
   if (parts.size() != 5 || !name.ends_with(object_suffix)) return std::nullopt;
   const auto begin = to_number<std::uint64_t>(parts[0]);
   const auto end = to_number<std::uint64_t>(parts[1]);

@@ -1,12 +1,11 @@
 #include "tier/store/aws_credentials.hpp"
 
-#include <fstream>
 #include <pugixml.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "options/text_encoding.hpp"
+#include "common/text_file.hpp"
 #include "tier/store/aws_endpoints.hpp"
 #include "tier/store/text.hpp"
 #include "varve/detail/base/try.hpp"
@@ -18,27 +17,20 @@ using Values = std::map<std::string, std::string>;
 
 Error denied(std::string why) { return failure(std::errc::permission_denied, std::move(why)); }
 
-// Without a byte order mark or surrounding white space. Reads at most 1 MiB.
-Result<std::string> read_small_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string all(1 << 20, '\0');
-  file.read(all.data(), static_cast<std::streamsize>(all.size()));
-  if (!file.is_open() || file.bad())
-    return Error(std::make_error_code(std::errc::permission_denied), "cannot read " + path);
-  all.resize(static_cast<std::size_t>(file.gcount()));
-  if (const auto wide = WideEncoding::of(all)) return denied(wide->refusal(path));
-  return std::string(
-      trimmed(std::string_view(all).substr(all.starts_with("\xEF\xBB\xBF") ? 3 : 0)));
+Result<std::string> read_token(const std::string& path) {
+  const auto text = common::read_text_file(path);
+  if (!text) return denied(text.error().context());
+  return std::string(trimmed(*text));
 }
 
 // `kind` is "profile " or "services ". A profile's header may omit it.
 void read_section(const std::string& path, std::string_view kind, const std::string& wanted,
                   Values& values) {
-  const std::string all = read_small_file(path).value_or("");
+  const std::string all = common::read_text_file(path).value_or("");
   bool inside = false;
   std::string parent;
   std::size_t nested_after = std::string_view::npos;  // the indentation of a key such as "s3 ="
-  for (const std::string_view raw : split(all, '\n')) {
+  for (const std::string_view raw : split_at(all, '\n')) {
     const std::string_view line = trimmed(raw.substr(0, std::min(raw.find(" #"), raw.find(" ;"))));
     const std::size_t equals = line.find('=');
     if (line.starts_with('[')) {
@@ -108,7 +100,7 @@ Result<CredentialSource> web_identity(const StoreOptions& options, const std::st
       percent_encoded(role), percent_encoded(session.empty() ? "varve" : session));
   const auto client = std::make_shared<HttpClient>(options);
   return CredentialSource([=](const std::stop_token& stop) -> Result<Credentials> {
-    VARVE_TRY_ASSIGN(const std::string token, read_small_file(token_file));  // it is rotated
+    VARVE_TRY_ASSIGN(const std::string token, read_token(token_file));  // it is rotated
     const std::string all = form + "&WebIdentityToken=" + percent_encoded(token);
     const Body body(bytes(all));
     const HttpRequest request{.method = "POST",
@@ -144,7 +136,7 @@ Result<CredentialSource> container_role(const StoreOptions& options, const std::
     HttpRequest request{.url = url, .direct = local};
     if (!token.empty()) request.headers["authorization"] = token;
     if (!token_file.empty()) {
-      VARVE_TRY_ASSIGN(request.headers["authorization"], read_small_file(token_file));
+      VARVE_TRY_ASSIGN(request.headers["authorization"], read_token(token_file));
     }
     VARVE_TRY_ASSIGN(const std::string response, ask(*client, request, who, stop));
     return keys_from_json(response, who);
@@ -171,7 +163,7 @@ Result<CredentialSource> instance_role(const StoreOptions& options) {
                         .headers = {{"x-aws-ec2-metadata-token", std::string(trimmed(token))}},
                         .direct = true};
     VARVE_TRY_ASSIGN(const std::string roles, ask(*client, request, who, stop));
-    request.url += percent_encoded(trimmed(split(roles, '\n').front()), "+=,@");
+    request.url += percent_encoded(trimmed(split_at(roles, '\n').front()), "+=,@");
     VARVE_TRY_ASSIGN(const std::string response, ask(*client, request, who, stop));
     return keys_from_json(response, who);
   });
@@ -206,8 +198,9 @@ AwsProfile::AwsProfile(const StoreOptions& options)
 }
 
 Result<void> AwsProfile::check_encoding() const {
-  VARVE_TRY(refuse_wide_file(config_file_));
-  return refuse_wide_file(credentials_file_);
+  for (const std::string& file : {config_file_, credentials_file_})
+    if (std::string bytes; common::read_file(file, bytes)) VARVE_TRY(common::as_text(bytes, file));
+  return {};
 }
 
 std::map<std::string, std::string> AwsProfile::read() const {

@@ -13,7 +13,7 @@ class AwsProfile {
  public:
   explicit AwsProfile(const StoreOptions& options);
 
-  // Fails for a file in UTF-16, which read() would take for an empty one.
+  // Fails for a file that is not UTF-8 text, which read() would take for an empty one.
   Result<void> check_encoding() const;
 
   // Reads the files again. Missing files give no values. Nested keys are named like

@@ -43,7 +43,7 @@ Result<void> sign_for_s3(HttpRequest& request, const Credentials& credentials,
   constexpr std::string_view payload = "UNSIGNED-PAYLOAD";
   const std::string_view url = request.url;
   const std::size_t path_at = url.find('/', url.find("//") + 2);
-  const auto target = split(url.substr(path_at), '?');
+  const auto target = split_at(url.substr(path_at), '?');
   const std::string time = fmt::format("{:%Y%m%dT%H%M%S}Z", fmt::gmtime(now));
   request.headers["host"] = host_header(url.substr(0, path_at));
   request.headers["x-amz-content-sha256"] = payload;

@@ -31,7 +31,7 @@ AzureAccount find_azure_account(const StoreOptions& options) {
   const std::string connection = options.variable("AZURE_STORAGE_CONNECTION_STRING");
   std::map<std::string, std::string> parts{{"defaultendpointsprotocol", "https"},
                                            {"endpointsuffix", "core.windows.net"}};
-  for (const std::string_view part : split(trimmed(connection, " \t\r\n\"'"), ';')) {
+  for (const std::string_view part : split_at(trimmed(connection, " \t\r\n\"'"), ';')) {
     if (const std::size_t equals = part.find('='); equals != std::string_view::npos)
       parts[lower_case(trimmed(part.substr(0, equals)))] = trimmed(part.substr(equals + 1));
   }

@@ -32,7 +32,7 @@ struct KeyParts {
 
 void remove_abandoned(StorageBackend& folder, std::time_t now) {
   for (const FileEntry& entry : folder.list().value_or(std::vector<FileEntry>())) {
-    const auto parts = split(entry.name, '-');
+    const auto parts = split_at(entry.name, '-');
     if (!entry.name.starts_with('~') || parts.size() != 2 || parts[1].size() != 16) continue;
     const auto started = to_number<std::time_t>(parts[0].substr(1));
     if (started && *started < now - abandoned_after_seconds) (void)folder.remove(entry.name);

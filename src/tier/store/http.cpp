@@ -41,7 +41,7 @@ struct Transfer {
 
   Result<void> take_header(std::string_view line) {
     if (line.starts_with("HTTP/")) {
-      const auto words = split(trimmed(line), ' ');
+      const auto words = split_at(trimmed(line), ' ');
       response = {};
       has_headers = false;
       response.status = words.size() > 1 ? to_number<long>(words[1]).value_or(0) : 0;

@@ -72,7 +72,7 @@ Result<std::string> ObjectStore::get_text(std::string_view key, std::size_t byte
 
 Result<void> check_key(std::string_view key) {
   bool valid = key.size() <= key_bytes_max && has_only(key, "._-=/");
-  for (const std::string_view part : split(key, '/'))
+  for (const std::string_view part : split_at(key, '/'))
     valid = valid && !part.empty() && part != "." && part != ".." && part.size() <= 255;
   if (valid) return {};
   return Error(Errc::invalid_argument,

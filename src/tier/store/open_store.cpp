@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "options/text_encoding.hpp"
 #include "tier/store/directory_store.hpp"
 #include "tier/store/http_store.hpp"
 #include "tier/store/text.hpp"
@@ -23,7 +22,7 @@ Error bad_url(std::string_view why) {
 Result<BucketUrl> parse_bucket_url(const std::string& scheme, std::string_view rest) {
   if (rest.find_first_of("@?") != std::string_view::npos)
     return bad_url("the URL must not have a user or a query: credentials go into variables");
-  const auto parts = split(rest, '/');
+  const auto parts = split_at(rest, '/');
   BucketUrl url{scheme, std::string(parts.front())};
   if (url.bucket.size() > 222 || !has_only(url.bucket, ".-_") || trimmed(url.bucket, ".").empty())
     return bad_url("the URL has no valid bucket name");
@@ -38,7 +37,7 @@ Result<BucketUrl> parse_bucket_url(const std::string& scheme, std::string_view r
 Result<std::shared_ptr<ObjectStore>> open_file_url(std::string_view rest, bool create) {
   if (rest.starts_with("localhost/")) rest.remove_prefix(rest.find('/'));
   if (rest.empty()) return bad_url("the URL has no path");
-  return open_directory_store(percent_decoded(rest), create);
+  return open_directory_store(common::percent_decoded(rest).text, create);
 }
 
 }  // namespace
@@ -72,7 +71,6 @@ Result<std::shared_ptr<ObjectStore>> open_store(std::string_view url, const Stor
                  "StoreOptions needs positive attempts and timeouts, and pause_min <= pause_max");
   }
   VARVE_TRY_ASSIGN(const BucketUrl bucket, parse_bucket_url(scheme, rest));
-  VARVE_TRY(refuse_wide_file(options.ca_file));
   StoreOptions complete = options;
   if (!complete.variable) {
     complete.variable = [](const std::string& name) {

@@ -3,7 +3,6 @@
 
 #include <fmt/format.h>
 
-#include "options/text_encoding.hpp"
 #include "tier/store/aws_credentials.hpp"
 #include "tier/store/aws_endpoints.hpp"
 #include "tier/store/aws_signature.hpp"
@@ -140,7 +139,6 @@ Result<std::shared_ptr<ObjectStore>> open_s3_store(const BucketUrl& url, StoreOp
   VARVE_TRY_ASSIGN(options.server_side_encryption, encryption_mode(options));
   options.region = s3_region(url, options);
   options.ca_file = setting(options, options.ca_file.string(), {"AWS_CA_BUNDLE"});
-  VARVE_TRY(refuse_wide_file(options.ca_file));
   CredentialSource source;
   if (!options.credentials) {
     VARVE_TRY_ASSIGN(source, find_aws_credentials(options, url.scheme == "gs"));

@@ -8,28 +8,6 @@
 
 namespace varve::inline v0::tier {
 
-std::vector<std::string_view> split(std::string_view all, char separator) {
-  std::vector<std::string_view> parts;
-  for (;;) {
-    const std::size_t end = all.find(separator);
-    parts.push_back(all.substr(0, end));
-    if (end == std::string_view::npos) return parts;
-    all.remove_prefix(end + 1);
-  }
-}
-
-std::string_view trimmed(std::string_view value, std::string_view unwanted) {
-  value.remove_prefix(std::min(value.size(), value.find_first_not_of(unwanted)));
-  return value.substr(0, value.find_last_not_of(unwanted) + 1);
-}
-
-std::string lower_case(std::string_view value) {
-  std::string lower(value);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
-}
-
 bool has_only(std::string_view value, std::string_view others) {
   return std::all_of(value.begin(), value.end(), [&](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -53,18 +31,6 @@ std::string percent_encoded(std::string_view value, std::string_view kept) {
       encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
   }
   return encoded;
-}
-
-std::string percent_decoded(std::string_view value) {
-  std::string decoded;
-  for (std::size_t i = 0; i < value.size(); ++i) {
-    std::optional<unsigned char> code;
-    if (value[i] == '%' && i + 2 < value.size())
-      code = to_number<unsigned char>(value.substr(i + 1, 2), 16);
-    decoded += code ? static_cast<char>(*code) : value[i];
-    if (code) i += 2;
-  }
-  return decoded;
 }
 
 std::optional<std::chrono::system_clock::time_point> parse_utc(std::string_view value) {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/text.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/error.hpp"
 #include "varve/types.hpp"
@@ -36,9 +37,9 @@ std::optional<T> to_number(std::string_view digits, int base = 10) {
   return value;
 }
 
-std::vector<std::string_view> split(std::string_view all, char separator);
-std::string_view trimmed(std::string_view value, std::string_view unwanted = " \t\r\n");
-std::string lower_case(std::string_view value);
+using common::lower_case;
+using common::split_at;
+using common::trimmed;
 
 // Whether `value` has only ASCII letters, digits and `others`.
 bool has_only(std::string_view value, std::string_view others);
@@ -48,7 +49,6 @@ std::string printable(std::string_view value);
 
 // Escapes all but RFC 3986's unreserved characters and `kept`, in capitals as signatures require.
 std::string percent_encoded(std::string_view value, std::string_view kept = "");
-std::string percent_decoded(std::string_view value);
 
 // "2024-02-29T12:30:00Z". Fractions of a second are ignored.
 std::optional<std::chrono::system_clock::time_point> parse_utc(std::string_view value);

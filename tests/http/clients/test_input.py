@@ -64,12 +64,13 @@ class Input(GatewayTest):
                  {"records": [good]}, proxy(".avro.v2"))]:
             self.refused(status, code, "POST", path, body, headers, field=field)
         write = '{"action":"write","message":"a"}\r\n' * 2
-        for name in ("UTF-16", "UTF-16LE", "UTF-16BE", "UTF-32", "UTF-32BE"):
+        for name in ("UTF-16LE", "UTF-16BE", "UTF-32LE", "UTF-32BE"):
             for target, body in [(path, '{"value":"a"}'), ("/v1/topics", '{"name":"new"}')]:
-                self.assertIn(f"is {name};", self.refused(415, "unsupported_encoding", "POST",
-                                                          target, body.encode(name)))
-            [reply] = self.raw(write.encode(name), "json-tcp").splitlines()
-            self.assertIn(f"is {name};", json.loads(reply)["error"]["message"])
+                self.assertIn("as UTF-8", self.refused(415, "unsupported_encoding", "POST", target,
+                                                       ("\ufeff" + body).encode(name)))
+                self.refused(400, "invalid_json", "POST", target, body.encode(name))
+            [reply] = self.raw(("\ufeff" + write).encode(name), "json-tcp").splitlines()
+            self.assertIn("as UTF-8", json.loads(reply)["error"]["message"])
         self.assertEqual([one["name"] for one in self.call("GET", "/v1/topics")["topics"]], ["t"])
 
     def check_values(self):

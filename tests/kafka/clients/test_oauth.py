@@ -215,7 +215,7 @@ class OAuth(unittest.TestCase):
         self.assertEqual(self.log_in(self.issuer.token()), "ok")
         self.assertNotIn("-secret", self.server.log())
         self.server.stop()
-        for content, error in [(b"a\r\nb", "one token"), ("ab".encode("utf-16"), "UTF-16")]:
+        for content, error in [(b"a\r\nb", "one token"), ("ab".encode("utf-16"), "not UTF-8")]:
             file.write_bytes(content)
             self.assertRaisesRegex(RuntimeError, error, self.server.start)
 
