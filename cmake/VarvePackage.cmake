@@ -105,9 +105,6 @@ varve_debian_package(${varve_c_package} SECTION libs COMPONENTS c_runtime WITH $
 varve_debian_package(libvarve-core-dev SECTION libdevel COMPONENTS core_development
                      WITH ${varve_core_package} ${varve_c_package}
                      DESCRIPTION "The log's C++20 and C headers, CMake package and pkg-config files.")
-# Before 0.2 that package had these files.
-set(CPACK_DEBIAN_LIBVARVE_CORE_DEV_PACKAGE_BREAKS "libvarve-dev (<< 0.2)")
-set(CPACK_DEBIAN_LIBVARVE_CORE_DEV_PACKAGE_REPLACES "libvarve-dev (<< 0.2)")
 
 if(varve_has_modules)
   varve_debian_package(${varve_modules_package} SECTION libs COMPONENTS runtime WITH ${varve_core_package}
