@@ -20,7 +20,7 @@ namespace varve::inline v0::auth {
 // Has a random mark under the name of each user who has logged out.
 inline constexpr std::string_view logout_space = "logouts";
 
-// Has the public key of each user. Earlier releases ignore it.
+// Has the public key of each user.
 inline constexpr std::string_view session_key_space = "session-keys";
 std::string session_key_value(const Credential& credential);
 
@@ -36,8 +36,8 @@ VARVE_EXPORT std::optional<NewSession> make_session(const stream::Catalog& catal
                                                     std::string_view password,
                                                     std::chrono::sys_seconds expiry);
 
-// Reports the token for the browser. Stores the key if an earlier release has set the password. If
-// that fails it reports the local token, so a login needs neither a majority nor disk space.
+// Reports the token for the browser. Stores the key if the password was stored without one. If that
+// fails it reports the local token, so a login needs neither a majority nor disk space.
 VARVE_EXPORT void issue_session_token(stream::Catalog& catalog, const NewSession& session,
                                       stream::Done<std::string> done);
 

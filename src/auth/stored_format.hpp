@@ -15,7 +15,7 @@ namespace varve::inline v0::auth::stored {
 inline constexpr std::string_view space = "auth";
 inline constexpr std::string_view decoy_key_name = "decoy-key";  // stored with the first user
 
-// Earlier releases refuse unknown keys of `space`, but ignore these spaces.
+// An unknown key of `space` is refused, so these have spaces of their own.
 inline constexpr std::string_view enforced_space = "enforced";
 inline constexpr std::string_view enforced_acls_key = "acls";
 inline constexpr std::string_view enforced_identity_key = "identity";

@@ -21,7 +21,7 @@ namespace varve::inline v0::http {
 inline constexpr std::string_view ended_id_suffix = ",ended";
 
 // Offsets repeat in a re-created topic, so the id that EventSource resumes with also has a hash of the
-// topic's id. It looks like the offset of one more partition, which earlier releases ignore.
+// topic's id. It has the form of the offset of one more partition.
 inline constexpr std::int64_t topic_tag_partition = INT32_MAX;
 std::int64_t tag_of(const stream::TopicMetadata& topic);
 

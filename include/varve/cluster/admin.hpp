@@ -84,7 +84,7 @@ struct NodeHealth {
   // up, catching-up, disk-slow, disk-full, disk-hung, disk-failed, cut-off, no-majority or down
   std::string state{};
   std::string reason{};  // with a remedy, for people; empty while it is up
-  // How long a sync takes on its disk; nullopt if it is down or runs a release before 0.3.
+  // How long a sync takes on its disk; nullopt if it is down.
   std::optional<std::chrono::microseconds> sync_latency{};
   // How far its clock is ahead of the cluster's time, or behind if negative; nullopt as above.
   std::optional<std::chrono::milliseconds> clock_skew{};
@@ -109,7 +109,7 @@ struct StopExplanation {
 // The release that a node runs. For one that is down, it is what the asked node last heard.
 struct NodeVersion {
   std::int32_t node = -1;
-  std::string version{};             // such as "0.4.0", and "0.3" before that; empty: unknown
+  std::string version{};             // such as "0.6.0"; empty: unknown
   std::uint32_t protocol_level = 0;  // the latest that it supports; 0: unknown
   bool auto_upgrade = true;          // Options::auto_upgrade
 };
@@ -146,22 +146,21 @@ class VARVE_EXPORT Admin {
   // Ordered by topic and partition. Without a topic: all, with the coordinator and the metadata.
   Result<std::vector<PartitionDescription>> partitions(std::string_view topic = {}) const;
 
-  // Of all nodes, ordered by id. Errors: invalid_request (the asked node runs a release before 0.3).
+  // Of all nodes, ordered by id.
   Result<std::vector<NodeHealth>> health() const;
 
-  // Whether a node can be stopped now. From release 0.4 on, the other nodes test their disks and
-  // links for it, which takes up to six election timeouts if one hangs. It reserves nothing, so stop
-  // one node at a time. A node whose disk has failed or hangs can always be stopped. Errors: broker_id_not_registered.
-  Result<StopCheck> check_stop(std::int32_t node) const;
-  // The same with the causes.
+  // Whether a node can be stopped now. The other nodes test their disks and links for it, which
+  // takes up to six election timeouts if one hangs. It reserves nothing, so stop one node at a time.
+  // A node whose disk has failed or hangs can always be stopped. Errors: broker_id_not_registered.
   Result<StopExplanation> explain_stop(std::int32_t node) const;
   // The same for callers that do not know of each other. If nothing is blocking, the node counts for
   // no other's stop for 30 s, within which the caller must stop it. Two calls at once may both be
-  // refused, so repeat it after a random pause. Nodes before release 0.4 reserve nothing.
+  // refused, so repeat it after a random pause.
   Result<StopExplanation> reserve_stop(std::int32_t node) const;
+  // Not for new code: explain_stop() returns the same, and the causes.
+  Result<StopCheck> check_stop(std::int32_t node) const;
 
-  // If the asked node runs a release before 0.4, this calls the other nodes too, for up to 2 s each.
-  // Only a node of 0.4 or later tells the cluster's level.
+  // The release of each node, and the cluster's protocol level.
   Result<ClusterVersions> versions() const;
 
   // Raises the cluster's protocol level to the latest, and returns that. This cannot be undone: nodes

@@ -162,7 +162,7 @@ class VARVE_EXPORT Cluster {
   Result<void> transfer(const std::string& log, const std::string& member) const;
 
   // The log's named readers, sorted by name, as the node at `address` knows them. It can trail the
-  // leader. Errors: Errc::invalid_argument (that node lacks the log, or runs a release before 0.5).
+  // leader. Errors: Errc::invalid_argument (that node lacks the log).
   Result<std::vector<ReplicaPosition>> readers(const std::string& log) const;
 
   // Like Log::remove_reader: succeeds if there is no such name, and returns Errc::locked while a

@@ -39,8 +39,7 @@ struct BackupOptions {
   // If set, the backup fails unless the node that it asks runs in this directory.
   std::filesystem::path directory{};
   // An earlier backup, which is only read. Records that it has, by their checksums, are not
-  // transferred again. The new backup is complete without it. While a node has a release before
-  // 0.3, all records are transferred.
+  // transferred again. The new backup is complete without it.
   std::filesystem::path previous{};
   // Hard-link unchanged segments of `previous` where possible, instead of copying them. Both backups
   // then share their bytes, owner and mode, so damage to one is damage to both.
@@ -69,8 +68,8 @@ struct BackupReport {
 //
 // Errors: ENOTEMPTY, varve::Errc::locked (another call writes to `to`), varve::Errc::corrupt,
 // varve::Errc::invalid_argument, EAGAIN (repeated attempts made no progress), ECANCELED,
-// Errc::policy_violation (too many backups are running), Errc::unsupported_version (a node has an
-// older release), the error of a partition that stays unavailable, or the system's.
+// Errc::policy_violation (too many backups are running), the error of a partition that stays
+// unavailable, or the system's.
 VARVE_EXPORT Result<BackupReport> backup(const Broker& broker, const std::filesystem::path& to,
                                          const BackupOptions& options = {});
 
@@ -102,8 +101,8 @@ VARVE_EXPORT Result<BackupReport> restore_broker(const std::filesystem::path& fr
 struct BackupOmission {
   std::string folder{};  // of the partition: TOPIC-PARTITION.ID
   OffsetRange offsets{};
-  // False for the copy of a stopped broker, and for a backup of a release before 0.4. Those do not
-  // say where the archive began, so some or all of the offsets may have been deleted before.
+  // False for the copy of a stopped broker, and for a backup without a list of its contents. Those
+  // do not say where the archive began, so some or all of the offsets may have been deleted before.
   bool is_certain = true;
 };
 

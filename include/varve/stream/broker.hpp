@@ -84,7 +84,7 @@ class VARVE_EXPORT Broker {
 
   // Aborts the id's open transaction in all its partitions and groups, and fences its producer.
   // Errors: Errc::transactional_id_not_found, Errc::invalid_txn_state (none is open, or its commit is
-  // decided), Errc::unsupported_version while a cluster is upgraded from release 0.1.
+  // decided).
   Result<void> abort_transaction(std::string_view transactional_id);
 
   Result<Producer> producer(ProducerOptions options = {});

@@ -78,8 +78,8 @@ class VARVE_EXPORT ShareConsumer {
   // As acknowledge() with Disposition::release, but the record waits for `delay` instead of the
   // group's back-off. The delay begins with the commit, and survives restarts and fail-overs.
   //
-  // Further errors, after which the consumer still holds the record: Errc::invalid_request unless
-  // `delay` is from 0 to 7 days; Errc::unsupported_version while a node is older than release 0.3.
+  // A further error, after which the consumer still holds the record: Errc::invalid_request unless
+  // `delay` is from 0 to 7 days.
   Result<void> release_after(const Location& record, std::chrono::milliseconds delay);
 
   // Durably stores the acknowledgements so far.

@@ -47,7 +47,7 @@ enum class EmptyStore : std::uint8_t { refuse, accept };
 // owner, by the ID from Broker::store_claim_id() or the event tier_unclaimed. It notices within
 // TierOptions::interval. Stop the previous owner first: the call watches the store for a sign of it,
 // which takes 30 times that owner's interval, from 3 s to 3 minutes. An owner that cannot write to
-// the store, or has a release before 0.4, is not noticed. Blocks; any thread or process.
+// the store is not noticed. Blocks; any thread or process.
 //
 // Errors: varve::Errc::locked (the owner is running), varve::Errc::invalid_argument (a malformed ID,
 // or the store is empty or another broker's), and those of the store.

@@ -226,7 +226,7 @@ class VARVE_EXPORT Archive {
   // Durably starts a new history and returns it. It shares the objects of this one that end at or
   // before `at`. It is pending until its first push(), which makes it the newest even if there is
   // nothing to upload. Use it for a log that was restored from an old copy, with the offset of the
-  // copy's pin. Nothing is deleted or copied. Releases before 0.2 see only the first history.
+  // copy's pin. Nothing is deleted or copied.
   // Errors: Errc::offset_out_of_range if `at` is beyond offsets().end.
   Result<Archive> fork(Offset at) const;
 

@@ -14,8 +14,8 @@ void set_total_lag(Json& group, const Json& partitions);
 // The object that 'group describe' prints; null if `name` is not a share group.
 Result<Json> describe_share_group(const Client& client, const std::string& name);
 
-// Whether a group that does not exist yet has the settings of a share group. Brokers before release
-// 0.4 cannot tell, and then it is false.
+// Whether a group that does not exist yet has the settings of a share group. False if the broker
+// cannot tell.
 Result<bool> is_meant_as_share_group(const Client& client, const std::string& name);
 
 // Adds them to the rows of 'group list', in the order of names. Fails if some may be missing.

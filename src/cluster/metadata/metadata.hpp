@@ -29,7 +29,7 @@ struct MetadataDelta {
 // A value: copies share the records, which are immutable.
 //
 // A topic and its assignments become visible together, even if they arrive in separate batches, as
-// they do from a log that release 0.1 has imported.
+// they may in the stored log of an imported broker.
 class VARVE_EXPORT Metadata {
  public:
   using Assignments = std::vector<std::shared_ptr<const Assignment>>;

@@ -99,8 +99,7 @@ bool decode_record(std::string_view value, T&... parts) {
   return in.done();
 }
 
-// Version 2 of a record has more fields. It is written only where they are set, because release 0.1
-// refuses it.
+// Version 2 of a record has more fields. It is written only where they are set.
 inline constexpr char extended_record_version = 2;
 
 template <class... T>

@@ -52,7 +52,7 @@ struct ClusterRecord {
   std::uint32_t level_min = stream::protocol_level_first;
 };
 
-// Stored once all nodes support more than release 0.1, which ignores its key.
+// The cluster's protocol level. Metadata without this record has level 1.
 struct LevelRecord {
   std::uint32_t level = 0;
 };

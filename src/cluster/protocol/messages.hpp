@@ -65,8 +65,8 @@ struct RecoverGroup {
   std::uint32_t generation = 0;  // in which the replicas were examined
   NodeId survivor = -1;
 };
-using PlacePartitions = stream::PlacePartitionsRequest;  // release 0.1 refuses it
-struct FinishUpgrade {};                                 // release 0.3 refuses it
+using PlacePartitions = stream::PlacePartitionsRequest;
+struct FinishUpgrade {};
 
 }  // namespace command
 
@@ -231,7 +231,6 @@ struct Recover {
   using Response = std::vector<PartitionRecovery>;
   bool dry_run = false;
 };
-// Release 0.1 refuses the messages from here on with stream::Errc::invalid_request.
 struct AskRelease {
   using Response = Release;
 };
@@ -265,7 +264,6 @@ struct AskRelocation {  // by a new directory that a moved cluster has refused
 struct IsGuarding {  // by the controller of a starting cluster: RestoreGuard::is_guarding
   using Response = bool;
 };
-// Release 0.2 refuses the messages from here on.
 struct CompareKeys {  // by a starting node
   using Response = KeyComparison;
   std::string sample{};  // from detail::make_key_sample
@@ -274,7 +272,6 @@ struct ListHealth {
   using Response = NodeConditions;
   bool only_own = false;
 };
-// Release 0.3 refuses the messages from here on.
 struct AskReport {
   using Response = NodeReport;
   bool examine = false;  // first test the disk and the links
@@ -290,7 +287,6 @@ struct AskVersion {
 struct ListVersions {
   using Response = ClusterVersions;
 };
-// Release 0.4 refuses the messages from here on.
 struct AskSpace {
   using Response = stream::DiskSpace;
 };

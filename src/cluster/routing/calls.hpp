@@ -84,7 +84,7 @@ struct CancelFetchCall {
   void fields(auto& io) { io(id); }
 };
 
-// For the subject's target. Release 0.1 refuses it with Errc::invalid_request.
+// For the subject's target.
 struct TicketCall {
   using Reply = Ticket;
   static constexpr RequestTraits traits{.kind = 27, .may_repeat = true};

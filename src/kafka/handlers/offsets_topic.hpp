@@ -12,7 +12,7 @@ inline constexpr std::string_view offsets_topic_name = "__consumer_offsets";
 inline constexpr stream::Uuid offsets_topic_id{'c', 'o', 'n', 's', 'u', 'm', 'e', 'r',
                                                '_', 'o', 'f', 'f', 's', 'e', 't', 's'};
 
-// False during an upgrade, and while a stored topic from an earlier release has the name.
+// False while a stored topic has the name.
 bool is_offsets_topic(const Call& call, std::string_view name);
 
 // As Catalog::topic(), but they also find this topic.

@@ -8,7 +8,7 @@ namespace varve::inline v0::kafka::wire {
 struct VarveStatusResponse {
   bool has_joined = true;
   String outage{};              // see stream::outage_of()
-  std::optional<Int32> node{};  // that answers; since release 0.5
+  std::optional<Int32> node{};  // that answers
   template <class A>
   void io(A& a) {
     a(has_joined), a(outage);
@@ -34,7 +34,7 @@ struct VarveHealthResponse {
     std::optional<String> topic{};
     std::optional<Int32> partition{};
     std::optional<String> group{};
-    // Since release 0.5. The cause is the finding with these members; see stream::FindingKey.
+    // The cause is the finding with these members; see stream::FindingKey.
     std::optional<Int64> age_ms{};
     std::optional<String> cause_check{};
     std::optional<Int32> cause_node{};
@@ -51,8 +51,8 @@ struct VarveHealthResponse {
   Code error = Code::none;
   NullableString message{};
   Array<Finding> findings{};
-  std::optional<bool> is_of_topics{};   // release 0.3 ignores the request's topics
-  std::optional<bool> has_diagnosis{};  // release 0.3 has only some of the checks
+  std::optional<bool> is_of_topics{};   // the request's topics were applied
+  std::optional<bool> has_diagnosis{};  // all checks were run
   template <class A>
   void io(A& a) {
     a(error), a(message), a(findings);

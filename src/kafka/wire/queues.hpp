@@ -153,7 +153,7 @@ struct WorkJob {
   bool has_key = false;
   Blob key{};
   Blob value{};
-  // The queue's rules for a failure. Release 0.4 does not send them.
+  // The queue's rules for a failure.
   std::optional<Int32> deliveries_max{};
   std::optional<bool> has_dead_letters{};
   template <class A>

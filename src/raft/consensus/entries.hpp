@@ -25,9 +25,9 @@ class EntryBuffer {
   // These may throw std::bad_alloc.
   explicit EntryBuffer(const ReplicaEntry& stored);
   static EntryBuffer copy_of(Bytes data) { return {0, data}; }
-  // A command without records. Releases before 0.3 refuse it.
+  // A command without records.
   static EntryBuffer note(Bytes content);
-  // Another kind of command without records. Releases that have no named readers refuse it.
+  // Another kind of command without records.
   static EntryBuffer of_readers(const ReaderTable& table);
 
   // Lets replicas acknowledge this batch of records before they sync it. The log does not store that.

@@ -124,9 +124,8 @@ class VARVE_EXPORT NodeControl {
   static void set_hooks(Replicator& replicator, ReplicaHooks hooks);
   static void set_cache_owner(Replicator& replicator, std::shared_ptr<CacheOwner> owner);
 
-  // Commits a note with content, if this replica leads in its epoch. All members must run release
-  // 0.3 or later. It does not wait for the write quorum. Errors: as for Replicator::submit. If the
-  // log is not open, `done` runs inside the call.
+  // Commits a note with content, if this replica leads in its epoch. It does not wait for the write
+  // quorum. Errors: as for Replicator::submit. If the log is not open, `done` runs inside the call.
   static void append_note(Replicator& replicator, const Note& note, Done<OffsetRange> done);
   // See NoteFinder::find. The same holds for `done`.
   static void find_note(Replicator& replicator, Done<Note> done);
@@ -137,7 +136,7 @@ class VARVE_EXPORT NodeControl {
   void watch(Listener listener) const;
 
   // From now on, a group that elects its first leader after a start takes the epoch from the clock,
-  // so that epochs do not repeat after a restore. Release 0.1 ignores messages with such epochs.
+  // so that epochs do not repeat after a restore.
   void use_clock_epochs() const;
   // Those epochs then follow this date plus detail::uptime_ms(), instead of the system's clock.
   void set_boot_time(std::int64_t boot_ms) const;

@@ -59,7 +59,7 @@ class OutgoingFlow {
     receipts_.push_back({bytes, now_ms});
   }
 
-  // Whether one more message may follow the `sent` bytes. Releases before 0.3 send no receipts.
+  // Whether one more message may follow the `sent` bytes.
   bool admits(Traffic traffic, std::uint64_t sent, bool is_saturated) noexcept {
     constexpr std::uint64_t message_bytes = 1u << 20;
     if (receipts_.empty()) return true;

@@ -60,7 +60,7 @@ struct Hello {
   std::uint32_t protocol = protocol_version;
   std::string cluster{};
   std::string address{};   // of the node; empty: somebody who only asks
-  std::uint64_t site = 0;  // Relocation::site(); release 0.1 refuses a greeting that has this field
+  std::uint64_t site = 0;  // Relocation::site()
   bool has_site = false;   // the field is sent even if it is 0
 };
 template <class Archive>
@@ -85,7 +85,7 @@ void io(auto& archive, ReadReceipt& receipt) {
 // Why a connection is closed at once.
 enum class RefusalKind : std::uint8_t { unstated, general, other_site };
 
-// Releases before 0.4 neither send nor read `kind`, so a receiver must accept a missing end.
+// A receiver accepts a refusal that ends before `kind`.
 struct Refusal {
   std::string why{};
   RefusalKind kind = RefusalKind::unstated;
@@ -133,7 +133,7 @@ struct Ask {
 
   bool is_about_readers() const noexcept { return request >= Request::readers; }
 };
-// Releases before 0.5 take an unknown request for a transfer, unless it has bytes after `is_new`.
+// Only a request about readers has fields after `is_new`.
 void io(auto& archive, Ask& ask) {
   archive(ask.request, ask.member, ask.is_new);
   if (ask.is_about_readers()) archive(ask.reader);

@@ -1,5 +1,5 @@
-// Messages that carry a follower's appends and read barriers to its leader. Releases before 0.3
-// ignore them. docs/internals/raft.md describes the protocol.
+// Messages that carry a follower's appends and read barriers to its leader. docs/internals/raft.md
+// describes the protocol.
 #pragma once
 
 #include <cstdint>
@@ -50,8 +50,7 @@ struct Forwarded {
   std::uint64_t begin = 0, end = 0;  // the offsets of the batch; `end` is a barrier's result
   std::string context{};             // of the error
 
-  // A conflict reports the leader's end as the range [end, end + 1). Releases before 0.4 send an
-  // empty range and ignore it.
+  // A conflict reports the leader's end as the range [end, end + 1).
   void set_actual_end(Offset offset) noexcept {
     begin = offset.value;
     end = offset.value + 1;

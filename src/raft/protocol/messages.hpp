@@ -184,7 +184,7 @@ void io(auto& archive, Ended& message) { archive(message.term, message.index); }
 
 // The reply to a Fetch for entries that are compacted or replaced by a checkpoint. Unlike
 // Forgotten, it says that something stands for the records before `start`, so a replica that lacks
-// that entry needs an image. Release 0.1 ignores it.
+// that entry needs an image.
 struct Compacted {
   Forgotten start{};
 };
@@ -219,7 +219,7 @@ struct Holding {
 };
 void io(auto& archive, Holding& holding) { archive(holding.member, holding.index, holding.term); }
 
-// What the sender remembers of the members. Release 0.1 ignores it.
+// What the sender remembers of the members.
 struct Holdings {
   std::vector<Holding> all{};
 };
@@ -241,18 +241,18 @@ struct Asleep {
 void io(auto& archive, Asleep& message) { archive(message.term, message.index, message.stamp); }
 
 // A rate limit on the sender's node holds back a Fetch or FetchImage between these two replicas, so
-// the receiver should not give up on the copy. Release 0.1 ignores it.
+// the receiver should not give up on the copy.
 struct Throttled {};
 void io(auto& /*archive*/, Throttled& /*message*/) {}
 
-// Precedes the RequestVote and VoteResult of a replica that encrypts. Releases before 0.3 ignore it.
+// Precedes the RequestVote and VoteResult of a replica that encrypts.
 struct KeySample {
   std::string sample{};  // from detail::make_key_sample
 };
 void io(auto& archive, KeySample& message) { archive(message.sample); }
 
 // Replaces a granted VoteResult while the sender may lack entries that it has acknowledged from its
-// page cache. Releases before 0.3 ignore this message and the next two.
+// page cache.
 struct SuspectVote {
   std::uint64_t term = 0;
   std::uint8_t pre_vote = 0;

@@ -77,7 +77,7 @@ struct ChangeReader {
   std::uint64_t offset = 0;  // to commit, or at which a new name starts
   // To open or remove: that of the table in which the sender found the name unused.
   std::uint64_t generation = 0;
-  // To commit. To open: 1 if the leader may raise `offset` to its own start; release 0.4 does not.
+  // To commit. To open: 1 if the leader may raise `offset` to its own start.
   std::uint64_t sequence = 0;
   // A user that has opened the name without an entry takes it over from this owner, unless the
   // position has passed the one at which it resumed.

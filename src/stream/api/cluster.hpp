@@ -28,7 +28,7 @@ constexpr std::string_view to_text(NodeState state) noexcept {
 
 // What a node runs. The defaults stand for a node that has not told it.
 struct NodeRelease {
-  std::string version{};     // "0.4.0"; before that release, only like "0.3"
+  std::string version{};     // such as "0.6.0"
   std::uint32_t level = 0;   // the latest protocol level that it supports
   bool auto_upgrade = true;  // see cluster::Options
   void fields(auto& io) { io(version, level, auto_upgrade); }

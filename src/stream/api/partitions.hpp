@@ -181,8 +181,8 @@ struct FetchedPartition {
     io(batches);
   }
 
-  // Older nodes refuse a new field, but ignore the aborted transactions of a failed fetch. So a last
-  // entry without a producer holds Status::damaged.
+  // A failed fetch has no use for aborted transactions, so a last entry without a producer holds
+  // Status::damaged.
   void damage_fields(auto& io) {
     if constexpr (requires { io.done(); }) {
       io(aborted);

@@ -253,7 +253,7 @@ struct AcknowledgeShares {
   bool ends_session = false;  // then releases its other records
 
   // As the lock_duration of a request that ends the session: its node is stopping, so those records
-  // use up no delivery. A coordinator of release 0.4 counts one.
+  // use up no delivery.
   static constexpr Millis node_stops{-1};
 
   Reply failed(const Status& why) const { return Reply::all(why.code, items.size()); }

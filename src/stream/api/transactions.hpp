@@ -119,8 +119,7 @@ struct EndTransactionEpoch {
 
 // From a partition, for AbortTransaction. Aborts the transaction that includes the partition, and
 // fences its producer. Errc::invalid_txn_state: there is none, as for OwesMarker.
-// Errc::operation_not_attempted: it is committed. Without a partition it means the open transaction,
-// which a coordinator before release 0.3 does not find.
+// Errc::operation_not_attempted: it is committed. Without a partition it means the open transaction.
 struct FenceTransaction {
   using Reply = Errc;
   static constexpr RequestTraits traits{.kind = 62, .needs_barrier = true};

@@ -37,7 +37,7 @@ using BackupContents = std::vector<PartitionContents>;
 VARVE_EXPORT std::string encode_contents(BackupContents contents);
 Result<void> store_contents(const std::filesystem::path& backup, BackupContents contents,
                             std::optional<std::uint32_t> file_mode);
-// Nullopt unless it is a backup with a readable list. Releases before 0.4 wrote none.
+// Nullopt unless it is a backup with a readable list. A stored backup may have none.
 std::optional<BackupContents> read_contents(const std::filesystem::path& backup);
 
 }  // namespace varve::inline v0::stream

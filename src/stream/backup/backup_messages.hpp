@@ -45,12 +45,11 @@ enum class BackupAction : std::uint8_t {
   digest,            // digest_span() of a prepared file, as the token
   outline,           // make_outline() of a prepared file, as the chunk
   prepare_archived,  // as `prepare`, for the archived segment that has the partition's `start`
-  // Release 0.3 refuses this with Errc::invalid_request.
   list_archived,  // the keys of some objects from `start` on as the files, and their end as the token
 };
 
 // As the name of a partition's `prepare`: the log may begin after the cut's start, if the archive has
-// the records in between. Release 0.3 ignores it.
+// the records in between.
 inline constexpr std::string_view backup_may_be_archived = "archived";
 
 struct BackupStep {
@@ -76,7 +75,7 @@ struct BackupAnswer {
   std::vector<BackupPartition> partitions{};
   std::vector<std::string> files{};
   // Shorter than backup_chunk_bytes only at the end of a file. After `prepare_archived`: the key of
-  // the object, which release 0.3 leaves out.
+  // the object.
   std::string chunk{};
 
   void fields(auto& io) { io(token, partitions, files, chunk); }

@@ -19,7 +19,7 @@ class CoordinatorShard {
   struct Stores {
     Store& groups;
     Store& transactions;
-    Store& producer_ids;  // also for other keys that earlier releases must ignore
+    Store& producer_ids;  // also for other keys, because it ignores unknown ones
   };
 
   // See GroupCoordinator::Ports and TransactionCoordinator::Ports.

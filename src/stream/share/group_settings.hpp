@@ -41,7 +41,7 @@ struct GroupSettings {
 };
 
 // A queue has defaults of its own; see queue_topics.hpp. Returns changes that store those which it
-// does not set, because a node of release 0.5 applies only stored settings.
+// does not set, so that they do not depend on the release that a node runs.
 std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const std::string& queue);
 
 // NAME-dead, with '_' for what a topic's name cannot have.

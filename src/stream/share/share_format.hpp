@@ -46,7 +46,7 @@ struct VARVE_EXPORT ShareHead {
   static std::optional<std::int64_t> pages_id_in(std::string_view value);
 };
 
-// Locks are stored beside the producer ids, where earlier releases ignore unknown keys.
+// Locks are stored beside the producer ids.
 inline constexpr std::string_view share_lock_prefix = "locks/";
 
 struct VARVE_EXPORT ShareLockKey {

@@ -24,7 +24,8 @@ struct ArchiveLink {
   friend bool operator==(const ArchiveLink&, const ArchiveLink&) = default;
 };
 
-// nullopt if the log was never tiered. A log of release 0.1 is linked to the first history.
+// nullopt if the log was never tiered. A tiered log without a stored link belongs to the first
+// history.
 Result<std::optional<ArchiveLink>> read_link(const Log& log);
 
 // After a crash, `verified` is never higher than the stored history warrants. It is raised to the

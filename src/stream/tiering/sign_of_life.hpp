@@ -16,8 +16,6 @@
 namespace varve::inline v0::stream {
 
 struct VARVE_EXPORT SignOfLife {
-  // Releases before 0.4 overwrite and delete this object at their start. So an owner that goes back
-  // to one of them leaves no stale sign, which would make it look stopped.
   static constexpr const char* key = "probe";
 
   static constexpr Millis period_min{
@@ -35,7 +33,7 @@ struct VARVE_EXPORT SignOfLife {
   // `cluster` is null for a single broker.
   static std::int64_t draw_nonce(const ClusterView* cluster);
 
-  // nullopt if the store has none, as with an owner of release 0.3.
+  // nullopt if the store has none.
   static Result<std::optional<SignOfLife>> read(tier::ObjectStore& store,
                                                 const std::stop_token& stop);
   Result<void> write(tier::ObjectStore& store, const std::stop_token& stop) const;
@@ -73,8 +71,7 @@ class VARVE_EXPORT TwinWatch {
 };
 
 // Fails with varve::Errc::locked, `danger` and `remedy` if the sign changes within its silence(), and
-// otherwise blocks for that long. An owner before 0.4 has no sign. It passes, because the scripts
-// that recover such a store must keep working.
+// otherwise blocks for that long. A store without a sign passes.
 Result<void> refuse_running_owner(tier::ObjectStore& store, std::string_view danger,
                                   std::string_view remedy);
 

@@ -19,7 +19,7 @@ VARVE_EXPORT Status unknown_partition(const TopicPartition& id);
 VARVE_EXPORT Status topic_exists(std::string_view name);
 
 // Errc::invalid_topic for the name of one of Kafka's internal topics. Such a topic cannot be created
-// or written, but one that an earlier release has created can be read and deleted.
+// or written, but one that is stored already can be read and deleted.
 VARVE_EXPORT Status check_not_internal(std::string_view name);
 
 // Whether a topic with `existing` partitions may grow to `total`, if all topics together have `all`.

@@ -11,7 +11,7 @@
 
 namespace varve::inline v0::cluster {
 
-// A node counts from its first start with release 0.5 until it is decommissioned or removed, also
+// A node counts from when it first stores its settings until it is decommissioned or removed, also
 // while it is down. For the strand.
 class SettingsExchange {
  public:
