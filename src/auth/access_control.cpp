@@ -313,7 +313,7 @@ Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());
   std::vector<Acl> found = acls(filter);
-  // Such a filter may still select an ACL that an earlier release has stored.
+  // Such a filter may still select an ACL that is stored already.
   if (const std::string why = why_unmatchable(filter); found.empty() && !why.empty())
     return Error(Errc::invalid_argument, "no ACL matches: " + why);
   if (!found.empty()) VARVE_TRY(impl_->remember_enforcement());

@@ -82,7 +82,7 @@ Result<void> AccessControl::Impl::store_configured(const std::string& user,
   const Result<void> recorded = store_values(
       *service, {{own_claim_prefix(service->catalog()) + user, stored::user_value({&sha_256, 1})}},
       stored::configured_space);
-  // The first start on data of an earlier release may meet a full disk.
+  // The start that first stores this entry may meet a full disk.
   return stores || replicated ? recorded : Result<void>();
 }
 

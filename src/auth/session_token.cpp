@@ -30,7 +30,7 @@ std::string local_session_proof(std::string_view message) {
   return secret ? hmac(Mechanism::scram_sha_256, {secret->data(), secret->size()}, message) : "";
 }
 
-// It ties a key to one password, because a node of an earlier release changes only the credential.
+// It ties a key to one password, because a stored key may be older than the credential.
 std::string session_key_header(const Credential& credential) {
   constexpr char key_version = 1;
   return key_version + digest(Mechanism::scram_sha_256, credential.stored_key);

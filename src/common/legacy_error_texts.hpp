@@ -1,5 +1,5 @@
-// The only code that parses error texts from other nodes. Released nodes send or store these facts
-// as text alone, so the phrases below are frozen, whatever the current messages say.
+// The only code that parses error texts from other nodes. Nodes send or store these facts as text
+// alone, so the phrases below are frozen, whatever the current messages say.
 #pragma once
 
 #include <algorithm>

@@ -16,7 +16,7 @@ using ConfigResource = Owned<rd_kafka_ConfigResource_t, rd_kafka_ConfigResource_
 Result<std::string> config_value(const std::string& key, const std::string& value) {
   const bool is_time = key.ends_with(".ms");
   std::string word = normalized(value);
-  // These values exist only in lower case, and released versions accept them in any.
+  // These values exist only in lower case, and the command accepts them in any.
   if (key == "cleanup.policy" || key == "compression.type" || word == "true" || word == "false")
     return word;
   if (!is_time && !key.ends_with(".bytes")) return value;

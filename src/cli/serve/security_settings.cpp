@@ -198,8 +198,8 @@ bool SecuritySettings::uses_external_identities() const {
   return uses_oauth() || listener_.client_certificates == ClientCertificates::required;
 }
 
-// Super users are not stored, so without them the administrator would be locked out. Release 0.5 did
-// not store that it enforced ACLs, so users alone are a reason for doubt too.
+// Super users are not stored, so without them the administrator would be locked out. A directory may
+// not record that its ACLs were enforced, so users alone are a reason for doubt too.
 Result<void> SecuritySettings::check_stored(const auth::AccessControl& access) const {
   if (acls_) return {};
   if (access.enforces_acls())

@@ -107,8 +107,8 @@ Status Planner::add(const command::DeleteTopic& command) {
   const TopicRecord* const topic = metadata_.topic(command.name);
   if (topic == nullptr) return stream::unknown_topic(command.name);
   plan_.changes = erase(*topic);
-  // A topic may have objects without the setting: from a default of release 0.1, or from before
-  // a restore.
+  // A topic may have objects without the setting: from a default that was not stored with it, or
+  // from before a restore.
   if (broker_.tier.store || stream::is_tiered(topic->config)) {
     std::vector<stream::PartitionMetadata> partitions(static_cast<std::size_t>(topic->partitions));
     plan_.changes.push_back(

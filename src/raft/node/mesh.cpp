@@ -218,7 +218,6 @@ Refusal Mesh::refuse(const Hello& hello, const PeerConnection& connection) const
       !connection.stream().certificate_names(net::split_address(hello.address).host))
     return {"the peer's certificate does not name " + net::split_address(hello.address).host,
             RefusalKind::general};
-  // Peers before 0.4 recognize this refusal by the words up to the semicolon.
   if (is_elsewhere(hello))
     return {hello.address + " and " + address_ +
                 " were not given the same new addresses; run `varve node readdress` with "

@@ -115,8 +115,8 @@ class RecordScan {
   std::int64_t max_timestamp_ = std::numeric_limits<std::int64_t>::min();
 };
 
-// Kafka's Java client refuses an LZ4 frame whose blocks refer to earlier ones. Release 0.1 wrote
-// such frames, and other clients may.
+// Kafka's Java client refuses an LZ4 frame whose blocks refer to earlier ones. Stored batches may
+// have such frames, and other clients may send them.
 bool has_linked_blocks(Bytes batch, const BatchHeader& header) noexcept {
   constexpr std::size_t flags_position = BatchHeader::bytes + 4;  // after the frame's magic
   constexpr std::byte independent_blocks{0x20};

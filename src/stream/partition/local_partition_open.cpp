@@ -174,7 +174,8 @@ Status LocalPartition::note_failure(const Error& error) {
 Result<void> LocalPartition::shut_down(const Status& reason) {
   if (is_closed()) load_at_ = never;
   const std::shared_ptr<PartitionLog> log = state().log();
-  // Backups end here, and release 0.3 does not know the pin that stores this deletion.
+  // Backups end here, and tools that read a stopped broker do not know the pin that stores this
+  // deletion.
   if (log && is_closed() && state().deleted_below() > log->start_offset())
     (void)log->core().truncate_prefix(as_offset(state().deleted_below()));
   auto closed = log ? close_log(*log) : Result<void>();

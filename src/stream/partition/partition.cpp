@@ -228,7 +228,7 @@ Result<void> Partition::apply_policies() {
   if (!state_.log()) return {};
   Log& log = state_.log()->core();
   state_.log()->times().fit_segments(settings_->segment_bytes);
-  // A cluster of release 0.1 did not store a tiering default with its topics.
+  // A stored topic of a cluster may be tiered by a default, without the setting.
   const bool was_tiered = ports_.replicate && ports_.tiering && !settings_->compaction &&
                           ports_.tiering->was_tiered(log);
   const bool tiered = settings_->tiered || was_tiered;

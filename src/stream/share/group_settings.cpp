@@ -257,7 +257,7 @@ std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const s
   std::vector<ConfigChange> changes;
   for (const GroupSetting& setting : known_group_settings) {
     const auto value = queue_default(catalog, setting, queue);
-    // That release would not delete this one with the queue.
+    // The hold is not stored, because not every node would delete it with the queue.
     if (value && setting.name != retention_hold_setting &&
         !stored_group_setting(catalog, setting, queue))
       changes.push_back({std::string(setting.name), ConfigOp::set, *value});

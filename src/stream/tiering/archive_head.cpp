@@ -40,7 +40,7 @@ Result<std::optional<StoredHead>> head_in_log(Partition& partition, const std::s
                partition.folder() + " has an archive head in an unknown format; upgrade varve");
 }
 
-// Earlier releases link to the first history, or name an origin.
+// A log without a head links to the first history, or names an origin.
 Result<std::optional<StoredHead>> head_in_pins(const PartitionView& view) {
   VARVE_TRY_ASSIGN(const auto link, read_link(view.log->core()));
   const std::uint64_t history = link ? link->history.value_or(0) : 0;

@@ -19,7 +19,7 @@ Result<void> Archive::check_keys() const {
   const OffsetRange all = offsets();
   if (all.empty() || (!listed.empty() && std::ranges::all_of(listed, is_held))) return {};
 
-  // Only the data tells a retired key from a missing one, and release 0.2 listed none.
+  // Only the data tells a retired key from a missing one, and a stored archive may list none.
   const bool unrelated = !listed.empty() && !detail::share_a_key(listed, held);
   for (const Offset offset : {Offset{all.end.value - 1}, all.begin}) {
     const auto loaded = load(offset);

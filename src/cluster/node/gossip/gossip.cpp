@@ -250,7 +250,7 @@ std::uint64_t Gossip::boot(NodeId node) const {
   return peer != nullptr ? peer->boot : 0;
 }
 
-// Reports bring a full disk sooner, and also from earlier releases.
+// Reports bring a full disk sooner.
 bool Gossip::sheds_work(NodeId node) const {
   const Peer* const peer = find(node);
   if (node != core_.self() && peer == nullptr) return false;

@@ -60,7 +60,8 @@ Result<DirectorySurvey> survey_directory(NodeCore& core, const Identity& identit
   const std::string& name = broker.options.restore_name;
   found.is_restoring = core.local.is_new_restore(name);
   if (!found.is_restoring) return found;
-  // Release 0.2 stored the names only there. If it cannot be read, another node shows the name.
+  // Stored data may have the names only in the coordinator's table. If it cannot be read, another
+  // node shows the name.
   ReplicaCopy coordinator = measure_copy(broker, {coordinator_group}).value_or(ReplicaCopy());
   const Changes names =
       read_closed_table(broker, coordinator, stream::restore_prefix).value_or(Changes());
