@@ -2,7 +2,6 @@
 // default, against write(2). Means and latencies are different samples: reading the clock takes as
 // long as appending.
 #include <cstdint>
-#include <future>
 #include <string>
 #include <vector>
 
@@ -79,64 +78,6 @@ void append_batches(Sample& sample, std::size_t record_bytes, std::uint64_t reco
   check_ends(store, payload, number);
 }
 
-// More than the page cache may hold unwritten, with the flush at the end: what the device takes.
-// And whether an append to a large log costs more than one to a small one: its first tenth against
-// its last.
-void sustained(Sample& sample) {
-  constexpr std::uint64_t records = 100'000'000;  // of 100 bytes
-  constexpr std::uint64_t tenth = records / 10;
-  const Directory directory;
-  const double before = anonymous_bytes();
-  VarveStore store(directory / "log", Safety::process);
-  const Payload payload(100);
-  double most = 0;
-  double appending = 0;
-  double first = 0;
-  double last = 0;
-  const Stopwatch watch;
-  sample.time(records, [&] {
-    for (std::uint64_t number = 0; number < records; ++number) {
-      if (number == tenth) first = watch.seconds();
-      if (number == records - tenth) last = watch.seconds();
-      require(store.append(payload(number)) == number, "wrong offset");
-      if (number % 1'000'000 == 0) most = std::max(most, anonymous_bytes());
-    }
-    appending = watch.seconds();
-    last = appending - last;
-    store.log().sync().value();
-  });
-  const auto bytes = static_cast<double>(store.log().metrics().bytes);
-  sample.set("bytes_per_s", bytes / watch.seconds());
-  sample.set("append_bytes_per_s", bytes / appending);
-  sample.set("anonymous_bytes", most - before);
-  sample.set("first_tenth_ns", first * 1e9 / static_cast<double>(tenth));
-  sample.set("last_tenth_ns", last * 1e9 / static_cast<double>(tenth));
-  check_ends(store, payload, records);
-}
-
-// What the device takes: long writes into allocated blocks, several at a time.
-void sequential_write(Sample& sample) {
-  constexpr std::uint64_t writers = 4;
-  const std::uint64_t blocks = quick() ? 256 : 4096;
-  const Directory directory;
-  const RawFile file(directory / "raw", O_WRONLY | O_CREAT | O_DIRECT);
-  const AlignedBuffer block(1u << 20);
-  const std::uint64_t bytes = blocks * block.size();
-  require(::fallocate(file.fd(), 0, 0, static_cast<off_t>(bytes)) == 0, "fallocate failed");
-  const Stopwatch watch;
-  sample.time(blocks, [&] {
-    std::vector<std::future<void>> written;
-    for (std::uint64_t writer = 0; writer < writers; ++writer)
-      written.push_back(std::async(std::launch::async, [&, writer] {
-        for (std::uint64_t i = writer; i < blocks; i += writers)
-          file.write_at(i * block.size(), block.data(), block.size());
-      }));
-    for (std::future<void>& part : written) part.get();
-    file.sync();
-  });
-  sample.set("bytes_per_s", static_cast<double>(bytes) / watch.seconds());
-}
-
 // How many records a store appends one by one in some 0.15 s.
 template <class Store>
 constexpr std::uint64_t work = 25'000;
@@ -187,8 +128,6 @@ const Registration samples([] {
   add_batches<BufferedLog>("buffer", 3'000'000);
   add("append_fresh/varve", append_fresh<VarveStore>);
   add("append_fresh/mapping", append_fresh<MappedLog>);
-  add("sustained/varve", sustained);
-  add("sustained/odirect", sequential_write);
 });
 
 }  // namespace

@@ -212,8 +212,7 @@ const Registration samples([] {
        {Load{"256k", 256, 1, 800e6}, Load{"cached_256k", 256, 1, 800e6}, Load{"16k", 16, 20, 800e6},
         Load{"cached", 16, 20, 800e6}, Load{"connections", 16, 20, 800e6, 16},
         Load{"1k", 1, 100, 300e6}, Load{"paced", 1, 100, 160e6, 1, 20e6}}) {
-    for (const std::string broker :
-         {"varve", "kafka", "varve_rf3", "kafka_rf3", "baseline_rf3", "varve_slow", "kafka_slow"}) {
+    for (const std::string broker : {"varve", "kafka", "varve_rf3", "kafka_rf3", "baseline_rf3"}) {
       for (const std::int32_t partitions : {1, 100, 1000})
         add("load/" + load.name + "/" + broker + "/" + std::to_string(partitions),
             [=](Sample& sample) { sustain(sample, load, broker, partitions); });

@@ -95,7 +95,7 @@ def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
                     "upkeep_bench"}
     if not has_varve and needed & with_command:
         needed.add("varve_cli")
-    if needed & {"load_bench", "upkeep_bench"}:
+    if "upkeep_bench" in needed:
         needed.add("sync_shim")
     if "tier_bench" in needed:
         needed.add("minio")

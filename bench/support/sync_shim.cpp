@@ -1,28 +1,21 @@
-// A library for LD_PRELOAD that delays or counts the syncs of a broker.
-//
-//   BENCH_SYNC_DELAY_US  is added to each sync
-//   BENCH_SYNC_TALLY     names a file that grows by one byte with each sync
+// A library for LD_PRELOAD that counts the syncs of a broker. The file that BENCH_SYNC_TALLY names
+// grows by one byte with each.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include <chrono>
 #include <cstdlib>
-#include <thread>
 
 namespace {
 
 void before_sync() {
-  static const char* const delay_us = ::secure_getenv("BENCH_SYNC_DELAY_US");
   static const char* const tally = ::secure_getenv("BENCH_SYNC_TALLY");
   if (tally != nullptr) {
     static const int fd = ::open(tally, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     if (::write(fd, ".", 1) != 1) std::abort();  // a count that is too low would meet its aim
   }
-  if (delay_us != nullptr)
-    std::this_thread::sleep_for(std::chrono::microseconds(std::strtol(delay_us, nullptr, 10)));
 }
 
 bool syncs_writes(int fd) { return (::fcntl(fd, F_GETFL) & O_DSYNC) != 0; }

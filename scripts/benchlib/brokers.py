@@ -2,7 +2,7 @@
 
 A broker serves many samples, because a JVM needs a minute to warm up. Its name is `varve`,
 `baseline` (a second varve command) or `kafka`, with an optional suffix: `_sync` syncs every batch,
-`_slow` has slow syncs, and `_rf3` is three nodes.
+and `_rf3` is three nodes.
 """
 
 import contextlib
@@ -16,7 +16,6 @@ import time
 from pathlib import Path
 
 CONTENDER = re.compile(r"(?:traffic|load)/\w+/((?:varve|baseline|kafka)\w*)/\d+")
-SLOW_SYNC_US = 2000
 START_S_MAX = 90
 # The heap and the collector of Kafka's start script, without its JMX agent, which opens a port.
 JAVA = ["java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -61,7 +60,6 @@ class Broker:
         self.port = ports[2 * index]
         self.address = f"127.0.0.1:{self.port}"
         self.peers = [f"127.0.0.1:{port}" for port in ports[1::2]]
-        self.variables = plain_environment()
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self, varve: Path) -> None:
@@ -96,7 +94,7 @@ class Broker:
 
     def launch(self, command: list[str]) -> subprocess.Popen[bytes]:
         with (self.directory / "output").open("a") as log:
-            self.process = subprocess.Popen(command, cwd=self.directory, env=self.variables,
+            self.process = subprocess.Popen(command, cwd=self.directory, env=plain_environment(),
                                             stdout=log, stderr=log)
         return self.process
 
@@ -127,10 +125,6 @@ class Broker:
         if formatting.wait() == 0:
             self.launch([*JAVA, "kafka.Kafka", "server.properties"])
 
-    def has_loaded(self, library: Path) -> bool:
-        assert self.process
-        return library.name in Path(f"/proc/{self.process.pid}/maps").read_text()
-
     def cpu_seconds(self) -> float:
         assert self.process
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
@@ -151,20 +145,14 @@ class Deployment:
         count = 3 if name.endswith("_rf3") else 1
         ports = free_ports(2 * count)
         self.nodes = [Broker(name, directory, index, ports) for index in range(count)]
-        self.is_slow = name.endswith("_slow")
         self.warm_for: set[str] = set()  # the programs that have warmed it up
 
-    def start(self, varve: Path, sync_shim: Path) -> None:
+    def start(self, varve: Path) -> None:
         """Returns once all nodes accept connections. Raises OSError."""
         for node in self.nodes:
-            if self.is_slow:
-                node.variables["LD_PRELOAD"] = str(sync_shim)
-                node.variables["BENCH_SYNC_DELAY_US"] = str(SLOW_SYNC_US)
             node.spawn(varve)
         for node in self.nodes:
             node.wait_until_listening()
-            if self.is_slow and not node.has_loaded(sync_shim):
-                raise OSError(f"{node.name} did not load {sync_shim}, so its syncs are not slow")
 
     def environment(self) -> dict[str, str]:
         first = self.nodes[0].process

@@ -88,8 +88,7 @@ class Sampler:
         self.environment.pop("VARVE_BENCH_LOAD_BYTES", None)
         if megabytes:
             self.environment["VARVE_BENCH_LOAD_BYTES"] = str(megabytes * 10**6)
-        self.sync_shim = programs / "libsync_shim.so"
-        self.environment["VARVE_BENCH_SYNC_SHIM"] = str(self.sync_shim)
+        self.environment["VARVE_BENCH_SYNC_SHIM"] = str(programs / "libsync_shim.so")
         self.skipped: dict[str, str] = {}  # the reason for each contender
         self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
         self.discarded = 0
@@ -111,7 +110,7 @@ class Sampler:
             if name not in self.brokers:
                 say(f"starting {name}")
                 self.brokers[name] = Deployment(name, self.directory)
-                self.brokers[name].start(varve, self.sync_shim)
+                self.brokers[name].start(varve)
             if needs_kafka(contender):
                 retains = contender.startswith("load/steady")
                 self.warm_up(name, "retention" if retains else self.suite.program(contender))
