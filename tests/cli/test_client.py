@@ -341,6 +341,8 @@ class Causes(CommandTest):
             (self.home / "wide").write_text("secr\xe9t\r\n", encoding=encoding)
             self.refused("topic list --user ana --password-file wide", "wide is not UTF-8 text", 2,
                          cwd=self.home)
+            for flags in ("--tls-ca wide", "--tls-cert wide --tls-key wide"):
+                self.refused("topic list " + flags, "PEM", 2, cwd=self.home)
 
     def test_a_store_outage(self):
         store = self.home / "store"
