@@ -91,7 +91,7 @@ void print_text(const Replication& status, const ListedReaders& readers, Output&
       output.line(fmt::format("reader          {} at {}, lag {}", reader.name, reader.offset.value,
                               reader_lag(reader, status)));
   } else {
-    output.line("readers         unknown; ask a node of release 0.5 or later");
+    output.line("readers         unknown: " + readers.error().message());
   }
   if (status.repaired != 0) output.line(fmt::format("repaired        {} entries", status.repaired));
   if (status.differences != 0)

@@ -61,8 +61,10 @@ void check_message(Bytes bytes) {
     const Allowance allowance(bytes);
     message = decode_message(bytes);
   }
-  if (message)
-    must(same(encode_message(*std::move(message)), bytes), "what decodes encodes to the same");
+  if (!message) return;
+  const Buffer known = encode_message(*std::move(message));  // without unknown fields
+  must(known.size() <= bytes.size() && same(known, bytes.first(known.size())),
+       "what decodes encodes to the same");
 }
 
 template <class T>

@@ -54,35 +54,26 @@ struct Leading {
   std::uint64_t term = script.be_elected();
 };
 
-TEST_CASE("readers: the first name needs every member to be upgraded", "[raft][readers]") {
+TEST_CASE("readers: the first name needs only a majority", "[raft][readers]") {
   Leading leader;
-  const std::uint64_t entries = leader.entries();
   const auto opened = leader.open();
-  leader.reply(2);
-  leader.script.handle(2, ChangeReader{.name = "w", .upgraded = {leader.script.self, 2}});
-  leader.pass(1100);
-  CHECK(opened.get().error().code() == std::errc::not_supported);
-  CHECK(opened.get().error().context().find("third") != std::string::npos);
-  CHECK(leader.entries() == entries);
-  CHECK_FALSE(leader.script.replica->readers().is_used());
+  leader.script.finish_storing();
+  leader.script.handle(2, AppendResult{leader.term, 0, leader.entries()});
+  CHECK(opened.get().value() == Offset{0});
 }
 
-TEST_CASE("readers: a node joins only once it has shown its release", "[raft][readers]") {
+TEST_CASE("readers: a node joins a log that has some without being asked", "[raft][readers]") {
   Leading leader;
   leader.open_elsewhere();
   const Outcome<void> added;
   leader.script.replica->add({4, "fourth", MemberRole::standby}, added.done());
-  CHECK(leader.script.replica->members().size() == 3);
-  SECTION("a new one") {
-    leader.script.replica->receive(4, "fourth", leader.script.group,
-                                   encode_message(ReaderReport{}));
-    CHECK(leader.script.replica->members().size() == 4);
-  }
-  SECTION("an old one") {
-    leader.pass(1100);
-    CHECK(fails_with(added.get(), Errc::invalid_argument, {"fourth", "upgrade"}));
-    CHECK(leader.script.replica->members().size() == 3);
-  }
+  CHECK(leader.script.replica->members().size() == 4);
+}
+
+TEST_CASE("readers: a message may end with an unknown field", "[raft][readers]") {
+  std::vector<std::byte> sent = encode_message(AskReader{1, "w"});
+  sent.push_back(std::byte{7});
+  CHECK(decode_message(sent).value().get<AskReader>().name == "w");
 }
 
 TEST_CASE("readers: late and repeated changes do nothing", "[raft][readers]") {

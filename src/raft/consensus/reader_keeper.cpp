@@ -41,19 +41,9 @@ void ReaderKeeper::publish() {
 
 void ReaderKeeper::tick() {
   const std::uint64_t now_ms = context_.host.now_ms();
-  std::erase_if(candidates_, [&](const Candidate& one) {
-    if (now_ms < one.deadline_ms) return false;
-    context_.completions.post([done = one.done, address = one.member.address] {
-      done(Error(Errc::invalid_argument,
-                 "the log has named readers, and " + address +
-                     " is unreachable or runs a release without them; upgrade it first"));
-    });
-    return true;
-  });
-  if (!stored().table.is_used() && candidates_.empty()) return;
+  if (!stored().table.is_used()) return;
   if (now_ms < check_at_ms_) return;
   check_at_ms_ = now_ms + context_.settings.election_ms;
-  for (const Candidate& one : candidates_) context_.outbox.send(one.member, AskReader{});
   if (!engine_.leads()) return;
   // A member whose disk is full cannot store the entry that would let it delete records.
   const std::uint64_t index = std::exchange(checked_index_, context_.tail.committed());
@@ -74,11 +64,6 @@ void ReaderKeeper::receive(const Member& from, const ChangeReader& change) {
 
 bool ReaderKeeper::append(std::uint64_t from, ChangeReader change) {
   const ReaderTable& latest = context_.latest_readers();
-  if (!latest.is_used()) {
-    if (engine_.changing_members() || changes_.has_postponed()) return false;
-    for (const Member& member : engine_.members())
-      if (std::ranges::count(change.upgraded, member.id) == 0) return false;
-  }
   if (change.opens_at_start())
     change.offset = std::max(change.offset, context_.log.expired().end.value);
   auto table = changed_table(latest, change, from);
@@ -107,18 +92,8 @@ void ReaderKeeper::note_finished(const ChangeReader& commit) {
   context_.state.changed();
 }
 
-void ReaderKeeper::receive(const Member& from, const ReaderReport& report) {
+void ReaderKeeper::receive(const ReaderReport& report) {
   if (context_.state->readers.adopt(report.table)) context_.state.changed();
-  std::erase_if(candidates_, [&](const Candidate& one) {
-    if (one.member.id == from.id) context_.completions.post([done = one.done] { done({}); });
-    return one.member.id == from.id;
-  });
-}
-
-void ReaderKeeper::check_release(const Member& member, Done<void> done) {
-  candidates_.push_back(
-      {member, context_.host.now_ms() + 4 * context_.patience_ms(), std::move(done)});
-  context_.outbox.send(member, AskReader{});
 }
 
 }  // namespace varve::inline v0::raft

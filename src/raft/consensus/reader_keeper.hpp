@@ -36,19 +36,9 @@ class ReaderKeeper {
 
   // `from` may be this replica.
   void receive(const Member& from, const ChangeReader& change);
-  void receive(const Member& from, const ReaderReport& report);
-
-  // Completes once a node that is to be added has shown that it has named readers.
-  void check_release(const Member& member, Done<void> done);
-  bool checks_release() const noexcept { return !candidates_.empty(); }
+  void receive(const ReaderReport& report);
 
  private:
-  struct Candidate {
-    Member member{};
-    std::uint64_t deadline_ms = 0;
-    Done<void> done{};
-  };
-
   bool append(std::uint64_t from, ChangeReader change);
   void append(ReaderTable table);
   void note_finished(const ChangeReader& commit);
@@ -62,7 +52,6 @@ class ReaderKeeper {
   bool has_finished_ = false;    // StoredReaders::finished has changed since
   std::uint64_t check_at_ms_ = 0;
   std::uint64_t checked_index_ = 0;  // what was committed at the last check for lagging members
-  std::vector<Candidate> candidates_;
 };
 
 }  // namespace varve::inline v0::raft

@@ -207,8 +207,6 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   }
   const Members members = engine_.members();
   const auto has_replied = [&](const Member& one) { return poll.in_use.contains(one.id); };
-  if (!table.is_used() && !std::ranges::all_of(members, has_replied))
-    return check_first_name(request);
   if (!is_current) return std::nullopt;
   const auto holder = std::ranges::find(members, row != nullptr ? row->holder : 0, &Member::id);
   if (holder != members.end() && has_replied(*holder) && poll.in_use.at(holder->id))
@@ -241,26 +239,9 @@ ReaderRequests::Step ReaderRequests::end_poll(Request& request, const Members& m
                                              std::to_string(table.rows.size()) + " and " +
                                              std::to_string(members.size()) +
                                              " members; remove unused ones, or use shorter names");
-  change.upgraded.clear();
-  if (!table.is_used())
-    for (const auto& reply : request.poll->in_use) change.upgraded.push_back(reply.first);
   request.row_id = row != nullptr ? row->id : 0;
   request.poll.reset();
   request.send_at_ms = 0;
-  return std::nullopt;
-}
-
-// A member of an earlier release would delete unread records, and could not follow the log.
-ReaderRequests::Step ReaderRequests::check_first_name(const Request& request) const {
-  for (const Member& member : engine_.members()) {
-    if (request.poll->in_use.contains(member.id) || leaders_.leader().id == 0 ||
-        context_.host.now_ms() - request.poll->since_ms < 4 * context_.patience_ms(member))
-      continue;
-    return Error(std::make_error_code(std::errc::not_supported),
-                 "a log's first named reader needs every member, and " + member.address +
-                     " is unreachable or runs a release without named readers; start, upgrade or "
-                     "remove it");
-  }
   return std::nullopt;
 }
 
@@ -272,12 +253,7 @@ ReaderRequests::Step ReaderRequests::check_change(Request& request) {
     return Offset{};
   if (change.kind == ReaderVerb::open && row != nullptr && row->owner == change.owner)
     return resume(change, *row, row->id != request.row_id);
-  const auto is_new = [&](const Member& one) {
-    return std::ranges::count(change.upgraded, one.id) == 0;
-  };
-  if (table.generation != change.generation ||
-      (!table.is_used() && std::ranges::any_of(engine_.members(), is_new)))
-    start_poll(request);
+  if (table.generation != change.generation) start_poll(request);
   return std::nullopt;
 }
 
@@ -337,6 +313,9 @@ void ReaderRequests::send(Request& request) {
   // A commit that does not get through may be what lets the members free their disks.
   const bool tells_all = request.change.kind == ReaderVerb::commit &&
                          (now_ms - request.since_ms > election_ms || keeper_.lacks_space());
+  request.change.upgraded.clear();
+  if (!keeper_.stored().table.is_used())
+    for (const Member& member : engine_.members()) request.change.upgraded.push_back(member.id);
   Members members = tells_all || request.poll ? engine_.members() : Members{};
   if (leader.id != 0 && std::ranges::count(members, leader.id, &Member::id) == 0)
     members.push_back(leader);

@@ -86,7 +86,6 @@ class ReaderRequests {
   Step confirm_leader(Request& request);
   Step check_poll(Request& request);
   Step end_poll(Request& request, const Members& members);
-  Step check_first_name(const Request& request) const;
   Step check_change(Request& request);
   Step resume(const ChangeReader& open, const ReaderRow& row, bool is_new);
   Step expire(const Request& request) const;

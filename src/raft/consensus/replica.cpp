@@ -458,8 +458,7 @@ bool Replica::quiet() const {
       installing() || damage() || changes_.transferring())
     return false;
   if (cache_.is_suspect()) return false;
-  if (!forwarder_.empty() || !reader_requests_.empty() || reader_keeper_.checks_release())
-    return false;
+  if (!forwarder_.empty() || !reader_requests_.empty()) return false;
   if (!leads()) return !leader().empty();
   if (keys_.lacks_key()) return false;
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||

@@ -153,7 +153,7 @@ void Replica::handle(const Member& from, const AskReader& message) {
 }
 
 void Replica::handle(const Member& from, const ReaderReport& message) {
-  reader_keeper_.receive(from, message);
+  reader_keeper_.receive(message);
   reader_requests_.receive(from, message);
 }
 

@@ -47,13 +47,7 @@ bool Replica::refuses_member_change(const Done<void>& done) {
 }
 
 void Replica::add(const Member& member, Done<void> done) {
-  if (refuses_member_change(done)) return;
-  if (!leads() || engine_->find(member.id) || !context_.latest_readers().is_used())
-    return changes_.add(member, std::move(done));
-  reader_keeper_.check_release(member, [this, member, done](const Result<void>& checked) {
-    checked ? changes_.add(member, done) : done(checked);
-  });
-  settle();
+  if (!refuses_member_change(done)) changes_.add(member, std::move(done));
 }
 
 void Replica::remove(std::uint64_t id, Done<void> done) {

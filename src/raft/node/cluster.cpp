@@ -144,15 +144,9 @@ Result<Answer> ask_leader(const Cluster::Options& options, std::string address,
   return answer;
 }
 
-// A release before 0.5 refuses these requests as if it lacked the log.
 Result<Answer> ask_about_readers(const Cluster::Options& options, const std::string& address,
                                  const std::string& log, const Ask& ask) {
   auto answer = ask_leader(options, address, log, ask);
-  if (answer && !answer->readers)
-    return Error(Errc::invalid_argument,
-                 answer->text +
-                     ", or runs a release before 0.5, which cannot list or remove named readers "
-                     "for others; check the name, or upgrade that node");
   if (auto result = result_of(answer); !result) return result.error();
   return answer;
 }
@@ -188,7 +182,7 @@ Result<void> Cluster::transfer(const std::string& log, const std::string& member
 Result<std::vector<ReplicaPosition>> Cluster::readers(const std::string& log) const {
   auto answer = ask_about_readers(options_, address_, log, {Request::readers});
   if (!answer) return answer.error();
-  return *std::move(answer->readers);
+  return std::move(answer->readers).value_or(std::vector<ReplicaPosition>());
 }
 
 Result<void> Cluster::remove_reader(const std::string& log, const std::string& name) const {

@@ -84,6 +84,7 @@ class Decoder {
 
   explicit Decoder(Bytes in) : in_(in) {}
 
+  bool ok() const noexcept { return !failed_; }
   bool done() const noexcept { return !failed_ && in_.empty(); }  // all of it, and no more
   void require(bool is_valid) noexcept { failed_ = failed_ || !is_valid; }
 

@@ -13,7 +13,7 @@ std::optional<Message> decode_message(Bytes bytes) {
   if (!message->reset_to(static_cast<std::size_t>(bytes[0]))) return std::nullopt;
   Decoder decoder(bytes.subspan(1));
   message->visit([&](auto& one) { decoder(one); });
-  if (!decoder.done()) message.reset();
+  if (!decoder.ok()) message.reset();
   return message;
 }
 

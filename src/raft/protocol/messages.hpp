@@ -289,7 +289,8 @@ bool has_kind(Bytes bytes) noexcept {
 
 VARVE_EXPORT std::vector<std::byte> encode_message(Message message);
 
-// Nullopt if the bytes are no message. What it holds borrows from them.
+// Nullopt if the bytes are no message. What it holds borrows from them. Unknown fields at its end are
+// skipped.
 VARVE_EXPORT std::optional<Message> decode_message(Bytes bytes);
 
 }  // namespace varve::inline v0::raft

@@ -82,7 +82,7 @@ struct ChangeReader {
   // A user that has opened the name without an entry takes it over from this owner, unless the
   // position has passed the one at which it resumed.
   std::uint64_t replaces = 0, resumed_at = 0;
-  // For a log's first name: the members that have named readers.
+  // For a log's first name: all members. A leader at protocol level 4 drops it otherwise.
   std::vector<std::uint64_t> upgraded{};
 
   bool opens_at_start() const noexcept { return kind == Kind::open && sequence == 1; }
@@ -93,7 +93,7 @@ void io(auto& archive, ChangeReader& message) {
   archive.require(message.kind <= ChangeReader::Kind::remove);
 }
 
-// Asks whether the receiver uses that name. Any reply also shows that it has named readers.
+// Asks whether the receiver uses that name.
 struct AskReader {
   std::uint64_t nonce = 0;
   std::string name{};
