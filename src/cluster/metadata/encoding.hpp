@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <concepts>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "stream/api/groups.hpp"
@@ -34,7 +36,20 @@ class Encoder {
     (put(values), ...);
   }
 
-  stream::Buffer take() { return std::move(out_); }
+  // For the fields that a protocol level adds to a struct of a message, at any depth. They follow
+  // the message in one section for each level, so a node that does not know them skips them.
+  // Stored records cannot have any.
+  template <class... T>
+  void since(std::uint8_t level, const T&... values) {
+    out_.swap(sections_[level]);
+    (*this)(values...);
+    out_.swap(sections_[level]);
+  }
+
+  stream::Buffer take() {
+    for (const auto& [level, section] : sections_) (*this)(level, section);
+    return std::move(out_);
+  }
 
  private:
   template <class T>
@@ -72,6 +87,7 @@ class Encoder {
   }
 
   stream::Buffer out_;
+  std::map<std::uint8_t, stream::Buffer> sections_;
 };
 
 // Allocates only for elements that are present. Decoded Bytes borrow from the input.
@@ -82,6 +98,34 @@ class Decoder {
   template <class... T>
   void operator()(T&... values) {
     (get(values), ...);
+  }
+
+  // See Encoder::since(). They keep their defaults if the sender does not know them.
+  template <class... T>
+  void since(std::uint8_t level, T&... values) {
+    wants_sections_ = true;
+    const auto section = sections_.find(level);
+    if (section == sections_.end()) return;
+    std::swap(in_, section->second);
+    (*this)(values...);
+    std::swap(in_, section->second);
+    if (!section->second.ok()) fail();
+  }
+
+  // Decodes all that is left of a message, with its sections, and returns ok(). A stored record
+  // must be done() instead.
+  template <class... T>
+  bool rest(T&... values) {
+    const stream::WireReader begin = in_;
+    (*this)(values...);
+    while (ok() && !done()) {
+      const auto level = static_cast<std::uint8_t>(in_.i8());
+      sections_.emplace(level, in_.raw(in_.count()));
+    }
+    if (!ok() || !wants_sections_ || sections_.empty()) return ok();
+    in_ = begin;  // only the first pass shows where the sections begin
+    (*this)(values...);
+    return ok();
   }
 
   bool ok() const { return in_.ok(); }
@@ -145,6 +189,8 @@ class Decoder {
   }
 
   stream::WireReader in_;
+  std::map<std::uint8_t, stream::WireReader> sections_;
+  bool wants_sections_ = false;
 };
 
 }  // namespace varve::inline v0::cluster::encoding

@@ -25,9 +25,8 @@ std::optional<RelayedCall> decode_relayed(Bytes request) {
   std::uint8_t tag = 0;
   std::uint8_t version = 0;
   RelayedCall call;
-  in(tag, version, call.arrives, call.address, call.timeout, call.request);
-  if (!in.done() || std::byte{tag} != relayed_tag || version != relayed_version)
-    return std::nullopt;
+  in.rest(tag, version, call.arrives, call.address, call.timeout, call.request);
+  if (!in.ok() || std::byte{tag} != relayed_tag || version != relayed_version) return std::nullopt;
   return call;
 }
 
@@ -46,8 +45,8 @@ Result<stream::Buffer> decode_relayed_reply(Bytes reply) {
   encoding::Decoder in(reply);
   std::uint8_t outcome = 0;
   Bytes body;
-  in(outcome, body);
-  if (!in.done()) return Error(varve::Errc::indeterminate, "the relay's reply cannot be decoded");
+  if (!in.rest(outcome, body))
+    return Error(varve::Errc::indeterminate, "the relay's reply cannot be decoded");
   if (outcome == relay_replied) return stream::Buffer(body.begin(), body.end());
   if (outcome == relay_not_sent)
     return Error(std::make_error_code(std::errc::host_unreachable), std::string(text(body)));

@@ -15,7 +15,7 @@ using encoding::Encoder;
 template <class C>
 Call decode_call_as(Decoder& in) {
   C call;
-  in(call);
+  in.rest(call);
   return call;
 }
 
@@ -85,7 +85,7 @@ Result<Call> decode_call(Bytes request, Stamp* stamp) {
     return Error(Errc::invalid_request,
                  "the other node runs an older version of varve; upgrade it");
   Call call = decoders[in.ok() ? kind : 0](in);
-  if (std::byte{tag} != Peers::tag || !in.done())
+  if (std::byte{tag} != Peers::tag || !in.ok())
     return Error(Errc::invalid_request, "a request between nodes is malformed");
   return call;
 }
@@ -115,8 +115,8 @@ Result<Reply> decode_reply(const Call& call, Bytes reply) {
   if (!status.ok()) return status.error();
   return call.visit([&]<class C>(const C& one) -> Result<Reply> {
     typename C::Reply value{};
-    in(value);
-    if (version != protocol_version || !in.done() || !has_all_items(one, value)) return malformed();
+    if (version != protocol_version || !in.rest(value) || !has_all_items(one, value))
+      return malformed();
     return Reply(std::move(value));
   });
 }

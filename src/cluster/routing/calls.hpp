@@ -3,6 +3,8 @@
 //   request: Peers::tag, version (1 byte), kind (1 byte), the call's fields
 //   stamped: Peers::tag, stamped_version (1 byte), the Stamp, a request
 //   reply:   version, a Status, and the call's Reply if that Status is success
+//
+// Added fields may follow each; see encoding::Encoder::since().
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 //   traits       its RequestTraits
 //   failed(why)  the reply in which it and each of its items have failed
 //   subject()    what it changes, unless it `may_repeat`
-//   fields(io)   its encoding between nodes; a change needs a new kind
+//   fields(io)   its encoding between nodes; add fields with io.since(), as Encoder says
 #pragma once
 
 #include <cstdint>
