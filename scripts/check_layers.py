@@ -65,7 +65,6 @@ FOLDERS = {
 UPWARD_INCLUDES = {
     ("src/cluster/node/base/node_core.hpp", "src/cluster/node/repair/kept_copies.hpp"),
     ("src/cluster/node/base/node_core.hpp", "src/cluster/node/repair/overwritten_records.hpp"),
-    ("src/cluster/node/restore/restore_guard.hpp", "src/cluster/node/replicas/steward.hpp"),
 }
 
 # The only private headers of the broker that the command includes: stateless functions on which a

@@ -11,7 +11,6 @@
 #include "auth/stored_format.hpp"
 #include "options/checks.hpp"
 #include "stream/api/service.hpp"
-#include "stream/base/features.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
@@ -170,13 +169,13 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
   const bool deletes = credentials.empty();
   const bool creates = !deletes && !users.users.contains(name);
   lock.unlock();
-  const bool marks = replicated && service->catalog().supports(stream::Feature::account_marks);
   if (creates) VARVE_TRY(remember_enforcement());
-  if (marks && creates)
+  if (replicated && creates)
     VARVE_TRY(store_values(*service, {{name, Accounts::new_mark()}}, Accounts::mark_space));
   VARVE_TRY(store_values(*service, std::move(changes)));
   // If this fails, the mark stays until the next creation replaces it.
-  if (marks && deletes) static_cast<void>(store_values(*service, {{name}}, Accounts::mark_space));
+  if (replicated && deletes)
+    static_cast<void>(store_values(*service, {{name}}, Accounts::mark_space));
   std::optional<std::string> session_key;
   if (!deletes && !credentials[0].session_key.empty())
     session_key = session_key_value(credentials[0]);

@@ -11,13 +11,11 @@
 #include "auth/signing_key.hpp"
 #include "auth/stored_format.hpp"
 #include "common/base64.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
 
 constexpr std::string_view session_version = "2.";
-constexpr std::string_view first_session_version = "1.";
 
 // The secret is never stored. It is an array so that it outlives a server in a global.
 std::string local_session_proof(std::string_view message) {
@@ -69,15 +67,9 @@ class SessionKeys {
   }
 
   bool verifies(const SessionToken& token) const {
-    std::string message = message_of(token.claims);
-    if (token.claims.starts_with(session_version))
-      return equal_secrets(token.proof, local_session_proof(message)) ||
-             is_signature(token.proof, message);
-    // Version 1 masks the client key with the message. Nodes of release 0.2 still issue it.
-    if (message.size() != token.proof.size()) return false;
-    for (std::size_t i = 0; i < message.size(); ++i)
-      message[i] = static_cast<char>(message[i] ^ token.proof[i]);
-    return is_client_key(std::move(message));
+    const std::string message = message_of(token.claims);
+    return equal_secrets(token.proof, local_session_proof(message)) ||
+           is_signature(token.proof, message);
   }
 
  private:
@@ -137,8 +129,7 @@ void issue_session_token(stream::Catalog& catalog, const NewSession& session,
 
 std::optional<SessionToken> parse_session_token(std::string_view token) {
   const std::string_view claims = token.substr(0, token.rfind('.'));
-  if (!claims.starts_with(session_version) && !claims.starts_with(first_session_version))
-    return std::nullopt;
+  if (!claims.starts_with(session_version)) return std::nullopt;
   std::int64_t expiry = 0;  // stays 0 unless there is a number
   std::from_chars(claims.data() + session_version.size(), claims.data() + claims.size(), expiry);
   auto user = common::from_canonical_base64(claims.substr(claims.rfind('.') + 1));
@@ -163,8 +154,6 @@ void revoke_session_tokens(stream::Catalog& catalog, const std::string& user,
   const stream::ClusterViewPtr view = catalog.cluster();
   if (view && view->controller < 0)
     return done({stream::Errc::not_controller, "the cluster has no controller"});
-  if (view && !catalog.supports(stream::Feature::account_marks))
-    return done({stream::Errc::invalid_request, "some nodes run an older version"});
   catalog.write_values(std::string(logout_space), {{user, Accounts::new_mark()}}, std::move(done));
 }
 

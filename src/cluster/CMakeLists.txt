@@ -51,11 +51,10 @@ set(sources
     node/replicas/settings_exchange.cpp
     node/replicas/steward.cpp
     node/replicas/voter_check.cpp
-    node/restore/restore_guard.cpp
     node/restore/restore_leader.cpp
-    node/restore/restore_survey.cpp
     node/restore/restored_files.cpp
     node/start/admission.cpp
+    node/start/release_check.cpp
     node/start/start_gate.cpp
     node/start/startup.cpp
     planning/deletion_settings.cpp
@@ -73,7 +72,6 @@ set(sources
     restore/restore_plan.cpp
     routing/append_lanes.cpp
     routing/calls.cpp
-    routing/marker_check.cpp
     routing/peers.cpp
     routing/request_server.cpp
     routing/routed_fetch.cpp

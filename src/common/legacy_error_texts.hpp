@@ -14,8 +14,8 @@
 
 namespace varve::inline v0::legacy {
 
-// The range in "offsets [1, 2) are damaged". Before 0.4, a failed fetch has it only in this form.
-// So does each line of the message in a successful DescribeProducers, which released commands read.
+// The range in "offsets [1, 2) are damaged", as in each line of the message of a successful
+// DescribeProducers.
 inline std::optional<OffsetRange> damaged_offsets(std::string_view message) {
   const std::size_t close = message.find(") are damaged");
   const std::size_t open = message.rfind('[', close);
@@ -27,11 +27,6 @@ inline std::optional<OffsetRange> damaged_offsets(std::string_view message) {
       range.begin >= range.end)
     return std::nullopt;
   return range;
-}
-
-// Before 0.4, a refused connection has no RefusalKind.
-inline bool is_other_site(std::string_view why) {
-  return why.find("were not given the same new addresses") != std::string_view::npos;
 }
 
 // LossNotes store an old copy as this part of the reason. A node that is rolled back must find it.

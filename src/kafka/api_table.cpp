@@ -6,21 +6,12 @@
 
 #include <fmt/format.h>
 
-#include "kafka/handlers/features.hpp"
 #include "kafka/handlers/support.hpp"
 #include "kafka/wire/own_apis.hpp"
 #include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
-
-template <class Request>
-bool is_transactional_request([[maybe_unused]] const Request& request) {
-  if constexpr (std::is_same_v<Request, wire::ProduceRequest>)
-    return request.transactional_id.has_value();
-  return std::is_same_v<Request, wire::EndTxnRequest> ||
-         std::is_same_v<Request, wire::TxnOffsetCommitRequest>;
-}
 
 void refuse_skimmed(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& response) {
   const std::string why =
@@ -61,10 +52,6 @@ class TypedCall final : public Call {
 
  private:
   void handle() override {
-    if (auto why = version_objection(*this, is_transactional_request(request_)); !why.empty()) {
-      outcome = {.respond = false, .disconnect = std::move(why)};
-      return;
-    }
     if constexpr (std::is_same_v<Request, wire::ProduceRequest>) {
       if (buffer()->skimmed_size != 0) return refuse_skimmed(*this, request_, response_);
     }

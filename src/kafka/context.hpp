@@ -73,7 +73,6 @@ struct Session {
     std::shared_ptr<stream::ShareSession> session{};
   } work{};
   RefusedBatches refused{};
-  bool knows_old_versions = false;  // it was told the API versions during an upgrade
   bool encrypted = false;
   std::optional<std::uint64_t> audited_backup{};
 };

@@ -192,13 +192,10 @@ if(TARGET varve_tier)
     tiering/head_follower.cpp
     tiering/head_leader.cpp
     tiering/head_listing.cpp
-    tiering/legacy/comparing_follower.cpp
-    tiering/legacy/comparing_leader.cpp
-    tiering/legacy/fingerprints.cpp
-    tiering/legacy/first_head.cpp
-    tiering/legacy/history_match.cpp
-    tiering/legacy/kept_records.cpp
-    tiering/legacy/undone_deletion.cpp
+    tiering/fingerprints.cpp
+    tiering/first_head.cpp
+    tiering/history_match.cpp
+    tiering/undone_deletion.cpp
     tiering/local_lookup.cpp
     tiering/log_comparison.cpp
     tiering/object_deleter.cpp

@@ -51,12 +51,9 @@ struct SessionBroker {
   std::shared_ptr<auth::AccessControl> access = auth::AccessControl::open(broker).value();
 };
 
-TEST_CASE("session token: version 1 is still valid until its expiry", "[auth]") {
+TEST_CASE("session token: version 1 is refused", "[auth]") {
   SessionBroker one;
-  const std::string golden = "1.2000000000.YWxpY2U=.D1TKWaEFje7SXWkNTGuJtm1sPKJ3ARasXI4SIn1rt7U=";
-  CHECK_FALSE(one.accepts(std::string(golden).replace(2, 1, "3")));
-  CHECK(one.accepts(golden, session_expiry - std::chrono::seconds(1)));
-  CHECK_FALSE(one.accepts(golden, session_expiry));
+  CHECK_FALSE(one.accepts("1.2000000000.YWxpY2U=.D1TKWaEFje7SXWkNTGuJtm1sPKJ3ARasXI4SIn1rt7U="));
 }
 
 TEST_CASE("session token: version 2 and its stored key keep their form", "[auth][golden]") {

@@ -248,8 +248,6 @@ class Operations(CommandTest):
         self.varve("topic create t --timeout 60s")
         wait_until(lambda: self.varve("health", status=None).stdout == "healthy\n", "health",
                    pause=0.2)
-        wait_until(lambda: self.varve("quota set --client-id c --request-percentage 1 --dry-run",
-                                      status=None).returncode == 0, "the protocol level")
         self.check_quotas(first)
         self.varve("partition rebalance " + first.listen)
         self.assertEqual(self.audited(first, "rebalance"), [("", "")])

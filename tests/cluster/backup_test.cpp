@@ -417,18 +417,15 @@ TEST_CASE("backup: a killed one is continued, without topics that were deleted s
   CHECK((BackupCopy(source.to).read() == values));
 }
 
-TEST_CASE("backup: a broker of release 0.2 gets no step that it does not know") {
+TEST_CASE("backup: a broker that would not show its archives is refused") {
   BackupSource source(1);
   source.create();
-  const Strings values = source.fill("t");
-  source.take_previous();
   const auto channel = [&](const std::string& request) -> Result<std::string> {
     using stream::decode_backup;
     const std::string encoded = stream::answer_backup(source.broker(), request).value();
     auto response = decode_backup<stream::BackupResponse>(encoded).value();
     const auto steps = decode_backup<stream::BackupRequest>(request).value().steps;
     for (const BackupStep& step : steps) {
-      CHECK(step.action <= BackupAction::release);
       if (step.action != BackupAction::begin) continue;
       auto answer = decode_backup<stream::BackupAnswer>(response.replies[0].answer).value();
       answer.token = 0;
@@ -438,8 +435,8 @@ TEST_CASE("backup: a broker of release 0.2 gets no step that it does not know") 
   };
   CHECK(code_of(stream::backup_through(channel, source.to)) == stream::Errc::unsupported_version);
   source.options.include_archived = false;
-  stream::backup_through(channel, source.to, source.options).value();
-  CHECK((BackupCopy(source.to).read() == values));
+  CHECK(code_of(stream::backup_through(channel, source.to, source.options)) ==
+        stream::Errc::unsupported_version);
 }
 
 TEST_CASE("backup: an interrupted one is refused, and can be repeated") {

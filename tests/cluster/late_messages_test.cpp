@@ -3,7 +3,6 @@
 
 #include "cluster/protocol/messages.hpp"
 #include "cluster/test_cluster.hpp"
-#include "cluster/unfinished_upgrade.hpp"
 #include "raft/node/node_control.hpp"
 
 namespace varve::cluster {
@@ -37,7 +36,6 @@ GroupId start_with_group(TestCluster& nodes) {
 TEST_CASE("cluster: a command that its sender no longer awaits is dropped", "[cluster][late]") {
   TestCluster nodes;
   start_with_group(nodes);
-  if (GENERATE(false, true)) undo_upgrade(nodes);
   const std::int32_t controller = nodes.leader(metadata_topic);
   const auto response = deliver(nodes, controller % 3 + 1, controller,
                                 message::Execute{7, command::DeleteTopic{"t"}});
@@ -48,7 +46,6 @@ TEST_CASE("cluster: a command that its sender no longer awaits is dropped", "[cl
 TEST_CASE("cluster: a late request to discard does not delete a member", "[cluster][late]") {
   TestCluster nodes;
   const GroupId group = start_with_group(nodes);
-  if (GENERATE(false, true)) undo_upgrade(nodes);
   const std::int32_t leader = nodes.leader("t");
   const std::int32_t follower = leader % 3 + 1;
   const auto epoch = nodes.admin().partitions("t").value().at(0).leader_epoch;

@@ -1,24 +1,12 @@
 #include "auth/revocation_suite.hpp"
 #include "cluster/golden_samples.hpp"
 #include "cluster/test_cluster.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::cluster {
-namespace {
-
-void start_with_account_marks(TestCluster& nodes) {
-  nodes.start();
-  for (std::int32_t id = 1; id <= nodes.size(); ++id) {
-    const stream::Catalog& catalog = nodes[id].service()->catalog();
-    REQUIRE(comes_true([&] { return catalog.supports(stream::Feature::account_marks); }));
-  }
-}
-
-}  // namespace
 
 TEST_CASE("cluster: deleting a user revokes its logins on another node", "[cluster][access]") {
   TestCluster nodes(2);
-  start_with_account_marks(nodes);
+  nodes.start();
   const auto stored = [&](int id, std::string_view space, std::string_view key) {
     return nodes[id].service()->catalog().value(space, key);
   };
@@ -35,7 +23,7 @@ TEST_CASE("cluster: deleting a user revokes its logins on another node", "[clust
 
 TEST_CASE("cluster: version 1 of an account's mark is written and read", "[cluster][formats]") {
   TestCluster nodes(1);
-  start_with_account_marks(nodes);
+  nodes.start();
   stream::Catalog& catalog = nodes[1].service()->catalog();
   const auto users = auth::AccessControl::open(nodes[1]).value();
   REQUIRE(users->set_password("bob", "secret"));

@@ -1,10 +1,9 @@
-// Takes a running TestCluster back to an earlier protocol level, as if one node had not been upgraded yet.
+// Takes a running TestCluster back to an earlier protocol level.
 #pragma once
 
 #include <string>
 
 #include "cluster/node/cluster_node.hpp"
-#include "cluster/routing/router.hpp"
 #include "cluster/test_cluster.hpp"
 
 namespace varve::cluster {
@@ -19,14 +18,16 @@ inline bool store_level(stream::Broker& controller, const std::string& topic,
   if (!leadership) return false;
   Metadata metadata;
   REQUIRE(metadata.apply(table->scan(""), 0));
-  const Changes changes{level, put(ClusterRecord{metadata.cluster()->next_node})};
+  // With the floor as the minimum, the running controller does not raise a lower level.
+  const Changes changes{
+      level, put(ClusterRecord{metadata.cluster()->next_node, stream::protocol_level_floor})};
   const auto written =
       stream::wait_for<Status>([&](const auto& done) { table->write(*leadership, changes, done); });
   return written.ok() && controller.create_topic(topic) && table->get(level.key) == level.value;
 }
 
 // Adds a topic, and a node that stays down so that the level cannot rise again.
-inline void undo_upgrade(TestCluster& nodes, std::uint32_t level = stream::protocol_level_first) {
+inline void undo_upgrade(TestCluster& nodes, std::uint32_t level) {
   const std::int32_t absent = nodes.join();
   nodes.stop(absent);
   std::string topic;
@@ -38,8 +39,6 @@ inline void undo_upgrade(TestCluster& nodes, std::uint32_t level = stream::proto
   for (std::int32_t id = 1; id < absent; ++id) {
     stream::Service& node = nodes.service(id);
     REQUIRE(comes_true([&] { return node.catalog().topic(topic) != nullptr; }));
-    // A node never lowers its own level.
-    ClusterNode::of(node)->peers().router().context().protocol_level = level;
   }
 }
 

@@ -8,7 +8,7 @@
 namespace varve::cluster {
 namespace {
 
-constexpr std::uint32_t previous_level = stream::protocol_level_latest - 1;
+constexpr std::uint32_t previous_level = stream::protocol_level_floor;
 
 // Leaves three running nodes at the previous level, and a fourth that is down.
 void hold_upgrade(TestCluster& nodes, std::int32_t holder) {
@@ -33,11 +33,11 @@ TEST_CASE("upgrade: the common level names the node that keeps it low", "[upgrad
   CommonLevel common;
   common.add("a:1", NodeRelease{"9.0.0", stream::protocol_level_latest + 1, false});
   CHECK((common.level == stream::protocol_level_latest && common.obstacle.ok()));
-  common.add("b:1", older_release({{}, {3}}));
-  CHECK((common.level == 3 && common.is_held));
-  CHECK(common.obstacle.message == "the node at b:1 runs varve 0.3; upgrade it first");
-  common.add("c:1", older_release({{stream::Errc::request_timed_out}}));
-  common.add("d:1", older_release({{stream::Errc::invalid_request}}));
+  common.add("b:1", release_in({{}, {"0.5.0", 4, false}}));
+  CHECK((common.level == 4 && common.is_held));
+  CHECK(common.obstacle.message == "the node at b:1 runs varve 0.5.0; upgrade it first");
+  common.add("c:1", release_in({{stream::Errc::request_timed_out}}));
+  common.add("d:1", release_in({{stream::Errc::invalid_request}}));
   CHECK(common.level == 0);
   CHECK(common.obstacle.message.starts_with("the node at c:1 does not respond"));
 }

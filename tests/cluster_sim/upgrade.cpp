@@ -2,7 +2,7 @@
 
 #include "cluster/node/cluster_node.hpp"
 #include "cluster_sim/audit.hpp"
-#include "stream/base/features.hpp"
+#include "stream/base/protocol_level.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/detail/base/try.hpp"
@@ -10,7 +10,7 @@
 namespace varve::cluster_sim {
 namespace {
 
-constexpr std::uint32_t held_level = stream::protocol_level_latest - 1;
+constexpr std::uint32_t held_level = stream::protocol_level_floor;
 
 // Returns false if the node does not use it yet. Only the controller can store it.
 bool store_held_level(stream::Broker& broker) {
@@ -31,7 +31,7 @@ bool reports_hold(stream::Broker& broker) {
 
 }  // namespace
 
-// A new cluster begins at the latest level, and a running node never lowers its own.
+// A new cluster begins at the latest level.
 void Upgrade::hold() {
   if (world_.features.level_holders == 0) return;
   const bool is_stored = await(1min, [this] {
@@ -98,7 +98,7 @@ void Upgrade::check(const Node& node, stream::Broker& broker) const {
 std::string Upgrade::problem_on(stream::Broker& broker) const {
   if (!is_used_) return {};
   if (!may_have_risen_ && !reports_hold(broker)) return "no finding upgrade-held";
-  if (is_confirmed_ && !broker.service()->catalog().supports(stream::Feature::share_backlogs))
+  if (is_confirmed_ && broker.service()->catalog().cluster()->protocol_level == held_level)
     return "not begun to use the raised level";
   return {};
 }

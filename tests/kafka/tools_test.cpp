@@ -1,8 +1,6 @@
-// The requests of Kafka's stock tools on a single node, and APIs that wait for an upgrade.
-#include "kafka/handlers/features.hpp"
+// The requests of Kafka's stock tools on a single node.
 #include "kafka/tools_suite.hpp"
 #include "kafka/wire/pattern_syntax.hpp"
-#include "stream/node/node_service.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::test {
@@ -41,34 +39,6 @@ TEST_CASE("kafka tools: a pattern may name its groups as in Java") {
   for (const char* same :
        {"\\(?<a", "[(?<]", "[^](?<]", "[[:alpha:](?<]", "\\Q(?<", "(?<=a)", "\\"})
     CHECK(wire::to_re2_syntax(same) == same);
-}
-
-TEST_CASE("kafka tools: new protocols and settings wait until all nodes have them") {
-  KafkaRig rig;
-  stream::BrokerNode& node =
-      dynamic_cast<stream::NodeService&>(rig.broker.service()->direct()).node();
-  const auto last_versions = [&] {
-    std::vector<int> all;
-    for (const int key : {0, 1, 26, 28, 68, 78, 90})
-      all.push_back(
-          kafka::version_max_now(node.catalog(), {static_cast<wire::Int16>(key), "", 0, 12}));
-    return all;
-  };
-  node.context().protocol_level = stream::protocol_level_first;
-  CHECK(last_versions() == std::vector{11, 12, 4, 4, -1, -1, -1});
-  KafkaClient early(rig.server);
-  const auto before = early.call(wire::ApiVersionsRequest{"test", "1"});
-  CHECK(before.finalized.value().empty());
-  CHECK(alter_node(early, "1", leader_rate, "5") == Code::unsupported_version);
-  CHECK(alter_node(early, "1", leader_rate, std::nullopt) == Code::none);
-
-  node.context().protocol_level = stream::protocol_level_latest;
-  CHECK(last_versions() == std::vector(7, 12));
-  const auto after = KafkaClient(rig.server).call(wire::ApiVersionsRequest{"test", "1"});
-  CHECK(after.finalized_epoch.value() > before.finalized_epoch.value());
-  CHECK(errors_of(early.call(produce_of(batch_of("plain")), 11)).empty());
-  early.send(filled<wire::EndTxnRequest>(), 4);
-  CHECK(early.is_disconnected());
 }
 
 }  // namespace varve::test

@@ -209,12 +209,10 @@ TEST_CASE("raft: a connection that nobody wants any more is closed", "[raft][nod
   CHECK(lost->told().empty());
 }
 
-TEST_CASE("connection: a refusal has a cause, also if an older node sends it", "[raft][net]") {
+TEST_CASE("connection: a refusal has a cause", "[raft][net]") {
   using raft::RefusalKind;
   const auto cause_of = [](raft::Refusal refusal) {
-    const bool is_old = refusal.kind == RefusalKind::unstated;
-    std::vector<std::byte> sent = raft::encode(std::move(refusal));
-    if (is_old) sent.pop_back();
+    const std::vector<std::byte> sent = raft::encode(std::move(refusal));
     const Ends ends;
     ends.to->close_as_refused("peer", sent);
     return ends.to->close_cause();
@@ -222,7 +220,6 @@ TEST_CASE("connection: a refusal has a cause, also if an older node sends it", "
   const std::string words = "a and b were not given the same new addresses";
   CHECK(cause_of({"reworded", RefusalKind::other_site}) == detail::Cause::other_site);
   CHECK(cause_of({words, RefusalKind::general}) == detail::Cause::rejected);
-  CHECK(cause_of({words}) == detail::Cause::other_site);
   CHECK(cause_of({"another cluster"}) == detail::Cause::rejected);
 }
 

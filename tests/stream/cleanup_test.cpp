@@ -196,18 +196,11 @@ TEST_CASE("topics: a single broker promises no second copy") {
   CHECK(suite::alter(rig, {{"min.insync.replicas", ConfigOp::set, "2"}}) == Errc::invalid_config);
 }
 
-TEST_CASE("topics: a cluster refuses settings that its nodes or replicas cannot serve") {
-  for (const TopicConfig& config :
-       {TopicConfig{{"retention.timestamp.type", "CreateTime"}},
-        TopicConfig{{"retention.bytes", "-5"}},
-        TopicConfig{{"leader.replication.throttled.replicas", std::string(2000, ',')}}}) {
-    CHECK(check_cluster_config(config, nullptr, {}, 3, false).code == Errc::invalid_config);
-    CHECK(check_cluster_config(config, nullptr, {}, 3, true).ok());
-  }
+TEST_CASE("topics: a cluster refuses settings that its replicas cannot serve") {
   const TopicConfig two{{"min.insync.replicas", "2"}};
-  CHECK(check_cluster_config(two, nullptr, {}, 3, false).ok());
-  CHECK(check_cluster_config(two, nullptr, {}, 1, true).code == Errc::invalid_config);
-  CHECK(check_cluster_config(two, &two, {}, 1, true).ok());
+  CHECK(check_cluster_config(two, nullptr, {}, 3).ok());
+  CHECK(check_cluster_config(two, nullptr, {}, 1).code == Errc::invalid_config);
+  CHECK(check_cluster_config(two, &two, {}, 1).ok());
 }
 
 TEST_CASE("topics: the broker compresses at the topic's level") {

@@ -1,7 +1,6 @@
 // Rules for clients that leak ids, which hold on a single node and in a cluster.
 #pragma once
 
-#include "stream/base/features.hpp"
 #include "stream/group_suite.hpp"
 #include "stream/transactional_client.hpp"
 

@@ -61,8 +61,8 @@ struct WaitingJobs {
     return !partition.acquire({{{}, offset, 1}, offset + count, {{offset, offset + count}}}, demand)
                 .empty();
   }
-  StoredShares save(bool may_page = true) {
-    StoredShares stored = partition.begin_save(may_page, last_id);
+  StoredShares save() {
+    StoredShares stored = partition.begin_save(last_id);
     partition.end_save();
     return stored;
   }
@@ -94,12 +94,18 @@ TEST_CASE("share groups: a job changes few pages, however many others wait") {
   CHECK(jobs.save().pages.size() == 1);
 }
 
-TEST_CASE("share groups: an older cluster keeps version 2, which later becomes pages") {
+// A head that has all runs, and so no pages.
+std::string as_one_value(StoredShares stored) {
+  std::vector<ShareRun> runs;
+  for (const auto& [base, page] : stored.pages) runs.insert(runs.end(), page.begin(), page.end());
+  stored.head.runs.insert(stored.head.runs.begin(), runs.begin(), runs.end());
+  stored.head.pages_id.reset();
+  return stored.head.encode();
+}
+
+TEST_CASE("share groups: a stored head of version 2 becomes pages") {
   WaitingJobs jobs(100);
-  CHECK(jobs.partition.position({}, 100).offset == SharePosition::full);
-  const StoredShares old = jobs.save(false);
-  CHECK(old.pages.empty());
-  const std::string value = old.head.encode();
+  const std::string value = as_one_value(jobs.save());
   CHECK(value[0] == 2);
 
   WaitingJobs upgraded(0);
@@ -110,10 +116,10 @@ TEST_CASE("share groups: an older cluster keeps version 2, which later becomes p
   std::erase_if(paged.pages, [](const auto& page) { return page.second.empty(); });
   SECTION("as written") {}
   SECTION("salvaged, with a page that was deleted") { paged.pages[1] = {paged.pages.at(0).at(1)}; }
-  paged.head.pages_id.reset();  // so that it writes version 2 again
+  paged.head.pages_id.reset();  // so that it writes all pages again
   WaitingJobs loaded(0);
   loaded.partition.load(paged, jobs.retry);
-  CHECK(loaded.save(false).head.encode() == value);
+  CHECK(as_one_value(loaded.save()) == value);
   CHECK(loaded.partition.next_delay() == jobs.partition.next_delay());
 }
 

@@ -30,7 +30,7 @@ TEST_CASE("share groups: the back-off doubles, and a stored delay never grows") 
     REQUIRE(acquires());
     CHECK(partition.release_if([](const ShareLock&) { return true; }, retry) == 1);
     std::int64_t last_id = 0;
-    stored = partition.begin_save(true, last_id).head.encode();
+    stored = partition.begin_save(last_id).head.encode();
     CHECK_FALSE(partition.end_delays(retry.now + delay - 1ms));
     CHECK_FALSE(acquires());
     CHECK(partition.end_delays(retry.now + delay));

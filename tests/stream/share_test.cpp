@@ -56,7 +56,7 @@ TEST_CASE("share groups: gaps are passed, locks renewed, and reads from before a
   };
   const ShareOffer offer{{{}, 0, 1}, 9000, {{5, 7}, {5000, 5004}, {6000, 6001}}};
   CHECK(acquire(offer) == std::vector<ShareRange>{{5, 7, 1}, {5000, 5004, 1}});
-  CHECK(partition.position({}, 10).offset == 6000);
+  CHECK(partition.position({}, 10, 10).offset == 6000);
   const Clock::time_point later(1h);
   CHECK(partition.acknowledge("a", {{}, {{6, 7, ShareVerdict::renew}}}, later) == Errc::none);
   CHECK(partition.release_if([&](const ShareLock& lock) { return lock.until < later; }) == 5);

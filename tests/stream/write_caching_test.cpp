@@ -179,7 +179,7 @@ TEST_CASE("write caching: a partition that cannot store its mark syncs its recor
   CHECK(topic.rig.read() == Strings{"a", "b", "c", "d"});
 }
 
-TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgraded cluster") {
+TEST_CASE("write caching: it needs a write quorum of most replicas") {
   const auto limits = [](TopicConfig config) {
     config.emplace("write.caching", "true");
     return resolve_settings(config, {}, 3).value().write_caching;
@@ -188,8 +188,6 @@ TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgra
   CHECK_FALSE(limits({{"write.quorum", "1"}}));
   CHECK_FALSE(limits({{"flush.ms", "0"}}));
   CHECK_FALSE(resolve_settings({{"flush.ms", "5"}}, {}).value().write_caching);
-  CHECK(refuse_write_caching({{"write.caching", "false"}}).code == Errc::invalid_config);
-  CHECK(refuse_write_caching({{"flush.ms", "5"}}).ok());
 }
 
 TEST_CASE("write caching: a mark keeps its format, and a partial or unknown one means a loss") {

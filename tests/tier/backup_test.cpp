@@ -154,18 +154,12 @@ TEST_CASE("backup: only objects that the previous one lacks are read", "[tier]")
     const auto folder = backup.options.previous / site.folder(1).filename();
     std::fstream(folder / "00000000000000000000.log").seekp(6000).put('!');
   }
-  SECTION("the leader has release 0.3") {
-    backup.before = [](stream::BackupStep& step) {
-      if (step.action == stream::BackupAction::list_archived)
-        step.action = std::bit_cast<stream::BackupAction>(std::uint8_t{99});
-    };
-  }
   values = values + site.write("last", 15);
   site.await_trimmed();
   CHECK(backup.take("second") == values);
   CHECK((backup.objects <= 4) == reuses);
   CHECK(backup.take("third") == values);
-  CHECK((backup.objects <= 2) == !backup.before);
+  CHECK(backup.objects <= 2);
 }
 
 TEST_CASE("backup: the objects of another history are not reused", "[tier]") {

@@ -256,16 +256,6 @@ TEST_CASE("claim: it is not advised, but works, if the owner shows no sign", "[t
   CHECK(comes_true([&] { return rig.copy.findings(1, "store-unclaimed").empty(); }));
 }
 
-TEST_CASE("claim: a cluster that may have nodes of release 0.3 shows no sign", "[tier]") {
-  Site site(3, Site::Level::second);
-  site.stop();
-  site.store->remove(stream::SignOfLife::key, {}).value();
-  site.create();
-  site.write("some", 40);
-  site.await_archived();
-  CHECK_FALSE(sign_in(*site.store));
-}
-
 TEST_CASE("claim: a node that leaves the sign alone still checks its permissions", "[tier]") {
   Site site(3);
   site.create();

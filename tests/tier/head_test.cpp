@@ -2,6 +2,7 @@
 #include "cluster/golden_samples.hpp"
 #include "hung_requests.hpp"
 #include "site.hpp"
+#include "stream/format/aborted_list.hpp"
 #include "stream/tiering/archive_head.hpp"
 
 namespace varve::test {
@@ -159,22 +160,30 @@ TEST_CASE("head: an unfinished upload of lost records neither hides nor frees ot
   CHECK(Site::values_of(site.await_kept_copy(3)) == values);
 }
 
-TEST_CASE("head: a cluster gets its first ones when its upgrade ends", "[tier]") {
-  Site site(3, Site::Level::second);
-  site.create();
+TEST_CASE("head: an archive without one gets its first, and keeps its objects", "[tier]") {
+  Site site(3);
+  site.create({});
   Strings values = site.write("old", 60);
-  site.await_trimmed();
-  REQUIRE(keys_with(site, "/check_") > 1);
-  REQUIRE(site.archive().history() == 0);
-  site.nodes.start();
+  site.stop();
+  {
+    const Log log =
+        Log::open(site.folder(1), {.access = Access::read_only, .codecs = {stream::batch_codec()}})
+            .value();
+    tier::PushOptions options{.pin = ""};
+    options.attach = [](OffsetRange offsets) { return stream::encode_aborted({}, offsets); };
+    site.archive().push(log, options).value();
+  }
+  const Strings old = site.segments();
+  REQUIRE(old.size() > 3);
+  site.start();
+  site.alter(Site::tiered());
   REQUIRE(comes_true([&] { return site.archive().history() != 0; }));
-  const auto fingerprints = keys_with(site, "/check_");
   site.with_each_leader([&] {
     values = values + site.write("new", 30);
     site.await_trimmed();
     CHECK(site.read() == values);
   });
-  CHECK(keys_with(site, "/check_") == fingerprints);
+  CHECK(site.archive().segments().front().key == old.front());
   CHECK(site.events("tier_history_forked") + site.events("replica_retired") == 0);
 }
 

@@ -152,9 +152,8 @@ TEST_CASE("lagging replica: it is kept if the object with its last records is lo
   CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
 }
 
-TEST_CASE("lagging replica: without a leader it trims only what the archive still has", "[tier]") {
-  const Site::Level level = GENERATE(Site::Level::second, Site::Level::latest);
-  Site site(5, level);
+TEST_CASE("lagging replica: without a leader it trims nothing", "[tier]") {
+  Site site(5);
   site.create(Site::tiered("-1"), {4, 5, 3});
   site.write("before", 40);
   site.await_end(3, 40);
@@ -170,16 +169,12 @@ TEST_CASE("lagging replica: without a leader it trims only what the archive stil
   site.await_trimmed();
   site.stop();
   lose_later_objects(site);
-  // With heads, it trims nothing until it has a leader.
-  const std::int64_t trimmed =
-      level == Site::Level::second ? stream::as_number(site.archive(3).offsets().end) : old_start;
 
   site.nodes.start({1, 2, 3});
-  REQUIRE(comes_true([&] { return site.local_start(3) > old_start; }, 15s) ==
-          (trimmed > old_start));
+  REQUIRE_FALSE(comes_true([&] { return site.local_start(3) > old_start; }, 15s));
   site.start();
   const Strings kept = Site::values_of(site.await_kept_copy(3));
-  CHECK(tagged("before", static_cast<int>(trimmed)) + kept == tagged("before", 40));
+  CHECK(tagged("before", static_cast<int>(old_start)) + kept == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: on a running node it is kept if its objects are lost", "[tier]") {

@@ -1,7 +1,6 @@
 // Tiered topics whose logs go back in time, on a single node and in a cluster.
 #include "hung_requests.hpp"
 #include "site.hpp"
-#include "stream/tiering/legacy/kept_records.hpp"
 #include "stream/tiering/sign_of_life.hpp"
 #include "support/paths.hpp"
 #include "varve/stream/codec.hpp"
@@ -130,10 +129,7 @@ TEST_CASE("restore: until the fork, no replica deletes or serves anything by the
   site.start();
   const Strings after = site.write("after", 120);
   site.store->before(refuse_forks);
-  // Without heads, every follower gives up too, and says so.
-  const bool has_heads =
-      site.broker().service()->catalog().supports(stream::Feature::archive_heads);
-  CHECK(comes_true([&] { return site.metric(&TierMetrics::failing) == (has_heads ? 1 : 3); }));
+  CHECK(comes_true([&] { return site.metric(&TierMetrics::failing) == 1; }));
   CHECK(comes_true([&, seen = listings->load()] { return *listings > seen + 20; }));
   for (const std::int32_t id : site.ids()) CHECK(site.released(id) <= 30);
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
@@ -300,8 +296,7 @@ TEST_CASE("restore: an interrupted upload that undoes a deletion begins again", 
 }
 
 TEST_CASE("restore: records that only a follower has are kept", "[tier]") {
-  const Site::Level level = GENERATE(Site::Level::second, Site::Level::latest);
-  Site site(3, level);
+  Site site(3);
   site.create(Site::tiered("-1"));
   const Strings before = site.write("before", 80);
   site.await_archived();
@@ -321,32 +316,23 @@ TEST_CASE("restore: records that only a follower has are kept", "[tier]") {
     return site.released(3) > 80;
   }));
 
-  if (level == Site::Level::latest) {
-    Strings quarantined = Site::values_of(site.await_kept_copy(3));
-    quarantined.resize(before.size());
-    CHECK(quarantined == before);
-    return;
-  }
-  CHECK(site.events("tier_records_kept") == 1);
-  const Strings prefixes = tier::find_archives(*site.store).value();
-  REQUIRE(prefixes.size() == 2);
-  CHECK(prefixes[1].starts_with(prefixes[0] + "/kept_00000000000000000000_"));
-  const auto kept =
-      tier::Archive::open(site.store, {.prefix = prefixes[1], .codecs = {stream::batch_codec()}});
-  tier::ArchiveReader reader = kept.value().reader({});
-  const auto start = static_cast<std::size_t>(site.offset(stream::ListOffset::earliest));
-  REQUIRE(start > 0);
-  for (std::size_t i = 0; i < start; ++i)
-    CHECK(text(reader.next().value().value().value.value()).starts_with(before.at(i) + " "));
-
-  site.broker().remove_topic("t").value();
-  CHECK(comes_true([&] { return site.segments().empty(); }));
+  Strings quarantined = Site::values_of(site.await_kept_copy(3));
+  quarantined.resize(before.size());
+  CHECK(quarantined == before);
 }
 
-TEST_CASE("restore: the folder of kept records keeps its format", "[tier]") {
+TEST_CASE("restore: a stored folder of kept records is deleted with its topic", "[tier][golden]") {
+  Site site(1);
+  site.create();
+  site.write("some", 30);
+  site.await_archived();
   std::string golden;
   std::ifstream(tests_dir / "tier/golden/kept_v1.txt") >> golden;
-  CHECK(stream::archive_prefix(stream::kept_folder("t-0.id", {26}, 42)) == golden);
+  const std::string prefix = stream::archive_prefix(site.folder(1).filename().string());
+  site.store->put(prefix + golden.substr(golden.find("kept_")) + "a.segment", tier::Body(), {})
+      .value();
+  site.broker().remove_topic("t").value();
+  CHECK(comes_true([&] { return site.store->list(prefix, {}).value().empty(); }));
 }
 
 TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "[tier]") {

@@ -5,8 +5,8 @@
 #include <fstream>
 
 #include "archive_rig.hpp"
+#include "cluster/node/cluster_node.hpp"
 #include "cluster/test_cluster.hpp"
-#include "cluster/unfinished_upgrade.hpp"
 #include "stream/tiering/tier_context.hpp"
 #include "support/log_tools.hpp"
 #include "varve/stream/codec.hpp"
@@ -49,11 +49,8 @@ class ClaimingLogger final : public Logger {
 // Calls are about partition 0 of the topic "t". About 11 records fit a segment.
 class Site {
  public:
-  // At the second protocol level, a further node stays down so that the upgrade cannot end.
-  enum class Level : std::uint8_t { second, latest };
-
   // With one node, it is a broker that is not part of a cluster.
-  explicit Site(std::int32_t size, Level level = Level::latest) : nodes(size), size_(size) {
+  explicit Site(std::int32_t size) : nodes(size), size_(size) {
     for (const std::int32_t id : ids()) {
       stream::BrokerOptions& options = nodes.node(id).broker_options;
       options.tier = {.store = store, .interval = 10ms};
@@ -62,14 +59,6 @@ class Site {
       options.topic_defaults = {{"segment.bytes", "16384"}};
       options.logger = std::make_shared<ClaimingLogger>(options.logger, *store);
     }
-    if (is_single() || level == Level::latest) return;
-    start();
-    nodes.settle();
-    cluster::undo_upgrade(nodes, 2);
-    // They can have a replica on the node that stays down.
-    for (const stream::TopicPtr& topic : broker().service()->catalog().topics())
-      broker().remove_topic(topic->name).value();
-    nodes.node(size + 1).broker_options.tier = nodes.node(1).broker_options.tier;
   }
   // From the next start on.
   void stop_claiming() {
@@ -336,11 +325,11 @@ class Site {
   TempDir backups_;
 };
 
-// A single broker, a cluster, and one that is not upgraded yet.
+// A single broker and a cluster.
 inline Site each_kind_of_site() {
-  const int kind = GENERATE(0, 1, 2);
-  UNSCOPED_INFO("the kind of site is " << kind);
-  return Site(kind == 0 ? 1 : 3, kind == 2 ? Site::Level::second : Site::Level::latest);
+  const int size = GENERATE(1, 3);
+  UNSCOPED_INFO("the site has " << size << " nodes");
+  return Site(size);
 }
 
 }  // namespace varve::test

@@ -14,7 +14,7 @@ Result<wire::VarveDiskResponse> ask_disk(const Connection& connection) {
   const auto client = WireClient::connect(connection);
   if (!client.has_value()) return client.error();
   auto response = (*client)->call(wire::VarveDiskRequest{}, 0);
-  if (!response) return broker_error("it did not list its holds; a release before 0.4 cannot");
+  if (!response) return response.error();
   VARVE_CLI_TRY(check_outcome(*response, "cannot list the holds"));
   return response;
 }

@@ -21,7 +21,7 @@ bool is_consequence(const Finding& finding, const Finding& cause);
 // One line, below those of its cause.
 void print_consequence(Report& report, const Finding& finding);
 
-// By topic. Nullopt if the broker does not tell, as releases before 0.4. `with_probes` adds the
+// By topic. Nullopt if the broker does not tell. `with_probes` adds the
 // checks that make it send requests to all leaders and the coordinator.
 using TopicFindings = std::optional<std::map<std::string, Findings>>;
 TopicFindings findings_of_topics(const Connection& connection,

@@ -23,8 +23,7 @@ struct HealthRequest {
   bool detailed_exit = false;
 };
 
-// Why `probe` does not reach that node of the cluster, or empty. Releases before 0.5 do not tell
-// their node id.
+// Why `probe` does not reach that node of the cluster, or empty.
 std::string address_problem(const Connection& probe, std::int32_t node,
                             const wire::MetadataResponse& cluster) {
   const std::string address = probe.broker_list();
@@ -50,7 +49,7 @@ class HealthReport {
     const Result<bool> started = await_broker_start(connection);
     outage_ = cluster_outage(connection);
     const Result<void> asked =
-        started.has_value() || outage_.empty() ? ask(connection, outage_.empty()) : Result<void>();
+        started.has_value() || outage_.empty() ? ask(connection) : Result<void>();
     add_outage();
     if (!asked) add_error("incomplete", asked.error().context());
     if (is_clean_ && !report_.json()) report_.line("healthy");
@@ -59,24 +58,21 @@ class HealthReport {
   }
 
  private:
-  Result<void> ask(const Connection& connection, bool is_available) {
+  Result<void> ask(const Connection& connection) {
     const auto client = WireClient::connect(connection);
     if (!client.has_value()) return client.error();
     const auto nodes = (*client)->call(wire::VarveHealthRequest{.of_both = true}, 0);
     if (!nodes) {
       if (detail::cause_of(nodes.error()) != detail::Cause::connection_closed) return nodes.error();
-      // A node that stops closes the connection, and a release before 0.3 always does.
-      if (!std::exchange(was_closed_, true)) return ask(connection, is_available);
-      return ask_older(connection) ? Result<void>() : nodes.error();
+      // A node that stops closes the connection.
+      if (!std::exchange(was_closed_, true)) return ask(connection);
+      return nodes.error();
     }
-    if (nodes->has_diagnosis) {
-      outage_.clear();
-      is_available = std::ranges::count(nodes->findings, "unavailable", &Finding::check) == 0;
-    }
-    add_outage();
+    if (!nodes->has_diagnosis)
+      return broker_error("the broker's release is too old for this command; upgrade it");
+    outage_.clear();
     VARVE_CLI_TRY(add_all(*nodes));
-    if (!nodes->has_diagnosis) add_outdated();
-    if (!is_available) return {};
+    if (std::ranges::count(nodes->findings, "unavailable", &Finding::check) != 0) return {};
     wire::MetadataRequest of_no_topic;
     of_no_topic.topics.emplace();
     const auto metadata = (*client)->call(of_no_topic, 4);
@@ -91,9 +87,8 @@ class HealthReport {
       return std::tie(one.check, one.node, one.topic, one.group);
     };
     std::erase_if(data->findings, [&](const Finding& one) {
-      return data->has_diagnosis && std::ranges::any_of(nodes->findings, [&](const Finding& shown) {
-               return subject(shown) == subject(one);
-             });
+      return std::ranges::any_of(
+          nodes->findings, [&](const Finding& shown) { return subject(shown) == subject(one); });
     });
     return add_all(*data);
   }
@@ -101,36 +96,6 @@ class HealthReport {
   // For a broker that does not tell its findings.
   void add_outage() {
     if (!outage_.empty()) add_error("unavailable", std::exchange(outage_, {}));
-  }
-
-  void add_outdated() {
-    add({false, "node-outdated",
-         "the broker runs an older release, so not all of its faults are known",
-         "upgrade it, and read its log meanwhile"});
-  }
-
-  // It has no diagnosis, so Kafka's metadata is all that there is.
-  Result<void> ask_older(const Connection& connection) {
-    const auto client = WireClient::connect(connection);
-    if (!client.has_value()) return client.error();
-    const auto metadata = (*client)->call(wire::MetadataRequest{}, 4);
-    if (!metadata) return metadata.error();
-    add_outdated();
-    using Partition = wire::MetadataResponse::Partition;
-    const auto check = [&](const char* name, auto has) {
-      std::ptrdiff_t count = 0;
-      for (const auto& topic : metadata->topics)
-        count += std::ranges::count_if(topic.partitions, has);
-      if (count > 0)
-        add({true, name, fmt::format("{} partitions: {}", name, count),
-             "start the nodes that are down; see 'varve partition list --under-replicated'"});
-    };
-    check("leaderless", [](const Partition& one) { return one.leader < 0; });
-    check("under-replicated", [](const Partition& one) {
-      return one.leader >= 0 && one.in_sync.size() < one.replicas.size();
-    });
-    check_addresses(connection, *metadata, {});
-    return {};
   }
 
   void check_addresses(const Connection& connection, const wire::MetadataResponse& metadata,

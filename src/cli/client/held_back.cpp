@@ -56,8 +56,7 @@ PartitionOffsets find_held_back(Connection connection, const PartitionOffsets& p
   return held;
 }
 
-// Includes the findings that the check could not run. Release 0.3 ignores the topics, names none,
-// and needs a permission on the cluster.
+// Includes the findings that the check could not run.
 Result<Findings> transaction_findings_of(Connection connection,
                                          const std::set<std::string>& topics) {
   // The broker waits up to 7 s for its leaders.

@@ -35,7 +35,6 @@ struct NodeRequest {
   std::string new_addresses{};
 };
 
-// Releases before 0.3 have only the flags of the description.
 cluster::NodeHealth health_of(const cluster::NodeDescription& node,
                               const std::vector<cluster::NodeHealth>& known) {
   const auto found = std::ranges::find(known, node.id, &cluster::NodeHealth::node);
@@ -78,15 +77,13 @@ void add_version(Json& row, std::int32_t node, const cluster::ClusterVersions& a
   row["version"] = is_known ? json_of(found->version) : Json();
   row["protocol_level"] = is_known ? Json(found->protocol_level) : Json();
   row["auto_upgrade"] = is_known ? Json(found->auto_upgrade) : Json();
-  row["cluster_protocol_level"] = all.protocol_level != 0 ? Json(all.protocol_level) : Json();
+  row["cluster_protocol_level"] = all.protocol_level;
 }
 
 Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   const auto all = admin.describe();
   if (!all) return all.error();
-  auto health = admin.health();
-  if (!health && health.error() == stream::Errc::invalid_request)
-    health = std::vector<cluster::NodeHealth>();
+  const auto health = admin.health();
   if (!health) return health.error();
   const auto versions = admin.versions();
   if (!versions) return versions.error();
@@ -100,8 +97,7 @@ Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   if (report.json()) return {};
   report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
                           all->id, all->leaderless, all->under_replicated, all->moving));
-  if (versions->protocol_level != 0)
-    report.line(fmt::format("protocol level {}", versions->protocol_level));
+  report.line(fmt::format("protocol level {}", versions->protocol_level));
   for (const cluster::NodeHealth& one : *health) {
     if (!one.reason.empty()) report.line(fmt::format("node {}: {}", one.node, one.reason));
     if (const auto skew = one.clock_skew; skew && std::chrono::abs(*skew) > std::chrono::seconds(1))

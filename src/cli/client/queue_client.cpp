@@ -52,7 +52,7 @@ Error QueueClient::lost(const Error& error) {
   client_.reset();
   try_next_broker();
   if (has_answered_ || detail::cause_of(error) != detail::Cause::connection_closed) return error;
-  return broker_error(error.context() + ". 'varve queue' needs a broker of varve 0.4 or later");
+  return broker_error(error.context() + ". 'varve queue' needs a varve broker");
 }
 
 Result<QueueClient::Queue> QueueClient::describe(const std::string& name) {

@@ -66,14 +66,10 @@ Result<SearchResponse> TopicSearch::ask_once() {
     if (!connected.has_value()) return connected.error();
     client_ = *std::move(connected);
   }
-  // An earlier broker knows only version 0.
   auto response = client_->call(request_, request_.newest_first ? 1 : 0);
   answered_ = answered_ || response.has_value();
   if (answered_) return response;
-  return broker_error(response.error().context() +
-                      (request_.newest_first
-                           ? ". --newest-first needs a broker of a later release than 0.2"
-                           : ". A search needs a broker of varve 0.2 or later"));
+  return broker_error(response.error().context() + ". A search needs a varve broker");
 }
 
 Result<SearchResponse> TopicSearch::ask() {

@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "cluster/node/cluster_node.hpp"
-#include "cluster/planning/disk_verdict.hpp"
-#include "cluster/planning/stop_check.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -36,51 +34,6 @@ struct Admin::Impl {
     return {};
   }
 
-  // What a release before 0.4 knows of the nodes. One before 0.3 has only the description.
-  Result<std::map<NodeId, NodeReport>> last_reports() const {
-    VARVE_TRY_ASSIGN(const ClusterDescription all, ask(message::Describe{}));
-    const auto conditions = ask(message::ListHealth{});
-    if (!conditions && conditions.error() != stream::Errc::invalid_request)
-      return conditions.error();
-    std::map<NodeId, NodeReport> reports;
-    for (const auto& [node, condition] : conditions.value_or(NodeConditions()))
-      reports[node].condition = condition;
-    for (const NodeDescription& node : all.nodes) {
-      NodeReport& report = reports[node.id];
-      report.serves = node.alive;
-      if (node.alive && node.disk_full) report.condition = full_disk_condition();
-    }
-    return reports;
-  }
-
-  Result<StopExplanation> check_stop(const message::CheckStop& check) const {
-    auto explained = ask(check);
-    if (explained || explained.error() != stream::Errc::invalid_request) return explained;
-    VARVE_TRY_ASSIGN(const auto reports, last_reports());
-    if (!reports.contains(check.node)) return no_such_node(check.node).error();
-    VARVE_TRY_ASSIGN(auto described, ask(message::ListPartitions{}));
-    return explain_stop_of(check.node, std::move(described), reports);
-  }
-
-  // For a release before 0.4. An upgraded node has the whole list, and any other tells its own level.
-  Result<ClusterVersions> ask_each_version() const {
-    VARVE_TRY_ASSIGN(const ClusterDescription all, ask(message::Describe{}));
-    ClusterVersions versions;
-    for (const NodeDescription& node : all.nodes) {
-      NodeVersion& found = versions.nodes.emplace_back(NodeVersion{node.id});
-      if (!node.alive) continue;
-      Impl other{node.address, options};
-      other.options.timeout = std::min(options.timeout, Millis(2000));
-      auto listed = other.ask(message::ListVersions{});
-      if (listed) return listed;
-      if (listed.error() != stream::Errc::invalid_request) continue;
-      const auto reply = other.call(encode_request({{}, message::AskRelease{}}));
-      if (const auto release = older_release(decode_response<Release>(reply)))
-        found = {node.id, release->version, release->level};
-    }
-    return versions;
-  }
-
   std::string address{};
   raft::Cluster::Options options{};
   std::shared_ptr<stream::Service> service{};  // instead of the address
@@ -96,10 +49,8 @@ Admin::Admin(const stream::Broker& broker)
 
 Result<ClusterDescription> Admin::describe() const {
   VARVE_TRY_ASSIGN(ClusterDescription all, impl_->ask(message::Describe{}));
-  auto copies = impl_->ask(message::ListCopies{});
-  if (!copies && copies.error() == stream::Errc::invalid_request) return all;  // release 0.1
-  if (!copies) return copies.error();
-  for (NodeCopies& one : *copies) {
+  VARVE_TRY_ASSIGN(auto copies, impl_->ask(message::ListCopies{}));
+  for (NodeCopies& one : copies) {
     const auto node = std::ranges::find(all.nodes, one.node, &NodeDescription::id);
     if (node != all.nodes.end()) node->kept_copies = std::move(one.folders);
   }
@@ -127,28 +78,18 @@ Result<StopCheck> Admin::check_stop(std::int32_t node) const {
 }
 
 Result<StopExplanation> Admin::explain_stop(std::int32_t node) const {
-  return impl_->check_stop({node, false});
+  return impl_->ask(message::CheckStop{node, false});
 }
 
 Result<StopExplanation> Admin::reserve_stop(std::int32_t node) const {
-  return impl_->check_stop({node, true});
+  return impl_->ask(message::CheckStop{node, true});
 }
 
-Result<ClusterVersions> Admin::versions() const {
-  auto listed = impl_->ask(message::ListVersions{});
-  if (listed || listed.error() != stream::Errc::invalid_request) return listed;
-  return impl_->ask_each_version();
-}
+Result<ClusterVersions> Admin::versions() const { return impl_->ask(message::ListVersions{}); }
 
 Result<std::uint32_t> Admin::finish_upgrade() const {
-  const auto outcome = impl_->ask(message::Submit{command::FinishUpgrade{}});
-  if (outcome) return outcome->result;
-  // A single broker refuses every request with this code.
-  if (outcome.error() != stream::Errc::invalid_request || !impl_->ask(message::Hello{}))
-    return outcome.error();
-  return Error(stream::Errc::unsupported_version,
-               "a node runs a release before 0.4; find it with 'varve node list', and upgrade it "
-               "first");
+  VARVE_TRY_ASSIGN(const Outcome outcome, impl_->ask(message::Submit{command::FinishUpgrade{}}));
+  return outcome.result;
 }
 
 Result<void> Admin::decommission_node(std::int32_t node) const {

@@ -45,9 +45,7 @@ LevelRecord restored_level(const stream::Table& metadata) {
   LevelRecord saved;
   if (!decode_record(metadata.get(stream::saved_level_key).value_or(""), saved))
     return {stream::protocol_level_latest};
-  // From the first election on, leader epochs must pass those that the lost cluster has used.
-  return {std::clamp(saved.level, static_cast<std::uint32_t>(stream::Feature::clock_epochs),
-                     stream::protocol_level_latest)};
+  return {std::clamp(saved.level, stream::protocol_level_floor, stream::protocol_level_latest)};
 }
 
 class Staging {
@@ -75,11 +73,14 @@ class Staging {
                    .changes;
     for (const std::string_view prefix : {stream::value_prefix, std::string_view("tier/")})
       for (KeyValue& entry : metadata.scan(prefix)) changes_.push_back(std::move(entry));
-    changes_.push_back(wanted_ == ImportedReplicas::as_saved ? put(restored_level(metadata))
-                                                             : new_cluster_entry());
-    // Before any node has joined, because those do not know of the restore.
-    if (wanted_ == ImportedReplicas::as_saved)
+    if (wanted_ == ImportedReplicas::as_saved) {
+      changes_.push_back(put(restored_level(metadata)));
+      // Before any node has joined, because those do not know of the restore.
       changes_.push_back({stream::restore_token_key(), stream::new_restore_token(source_)});
+    } else {
+      changes_.push_back(put(LevelRecord{stream::protocol_level_floor}));
+      changes_.push_back(new_cluster_entry());
+    }
     VARVE_TRY(add_topics(metadata));
     VARVE_TRY(stage_coordinator(metadata));
     VARVE_TRY(stage_table(metadata_folder, [this](auto& table) { return write_changes(table); }));

@@ -89,7 +89,7 @@ std::string to_text(const GroupId& group) {
 }
 
 KeyValue put(const ClusterRecord& cluster) {
-  if (cluster.level_min == stream::protocol_level_first)
+  if (cluster.level_min == protocol_level_unset)
     return {std::string(cluster_key), encode_record(cluster)};
   return {std::string(cluster_key), encode_extended_record(cluster, cluster.level_min)};
 }
@@ -134,10 +134,6 @@ Changes with_stored_addresses(Changes changes, const raft::Relocation& relocatio
 
 std::string receipt_key(NodeId sender, std::uint64_t command) {
   return fmt::format("receipt/{}/{}", sender, command % receipt_slots);
-}
-
-std::string shared_receipt_key(std::uint64_t command) {
-  return fmt::format("receipt/{}", command % receipt_slots);
 }
 
 std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64_t position) {

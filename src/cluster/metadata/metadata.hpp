@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -66,7 +65,7 @@ class VARVE_EXPORT Metadata {
 
   std::uint64_t position_ = 0;
   std::optional<ClusterRecord> cluster_;
-  LevelRecord level_{stream::protocol_level_first};
+  LevelRecord level_{protocol_level_unset};
   std::map<NodeId, NodeRecord> nodes_;
   std::map<std::string, std::shared_ptr<const TopicRecord>, std::less<>> topics_;
   std::map<Uuid, std::shared_ptr<const TopicRecord>> topics_by_id_;
@@ -82,7 +81,7 @@ VARVE_EXPORT KeyValue put(const LevelRecord& level);
 VARVE_EXPORT KeyValue put(const NodeRecord& node);
 VARVE_EXPORT KeyValue put(const TopicRecord& topic);
 VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
-// In a new cluster whose nodes have not all reported their release. No node can hold its first level.
+// In a new cluster whose nodes have not all reported their release. No node can hold it at the floor.
 VARVE_EXPORT KeyValue new_cluster_entry();
 KeyValue erase(const NodeRecord& node);
 Changes erase(const TopicRecord& topic);  // with its assignments
@@ -94,8 +93,6 @@ VARVE_EXPORT Changes with_stored_addresses(Changes changes, const raft::Relocati
 // Each node numbers its commands, and their receipts take turns in so many keys.
 inline constexpr std::uint64_t receipt_slots = 1024;
 std::string receipt_key(NodeId sender, std::uint64_t command);
-// At protocol level 1 all nodes share the keys, so any receipt may replace another.
-std::string shared_receipt_key(std::uint64_t command);
 
 std::string to_text(const GroupId& group);
 

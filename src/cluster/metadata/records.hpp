@@ -13,7 +13,7 @@
 #include "stream/api/cluster.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/base/features.hpp"
+#include "stream/base/protocol_level.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -46,10 +46,13 @@ struct GroupId {
 inline constexpr GroupId metadata_group{{}, 0};
 inline constexpr GroupId coordinator_group{{}, 1};
 
+// The level of metadata that stores none.
+inline constexpr std::uint32_t protocol_level_unset = 1;
+
 struct ClusterRecord {
   NodeId next_node = 1;  // ids are not reused
   // A node below this protocol level stops when it reads the record, also if it is the controller.
-  std::uint32_t level_min = stream::protocol_level_first;
+  std::uint32_t level_min = protocol_level_unset;
 };
 
 // The cluster's protocol level. Metadata without this record has level 1.

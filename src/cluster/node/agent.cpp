@@ -35,14 +35,13 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
                 [this](const GroupId& group) { discard(group); }),
       detours_(core_, gossip_),
       metadata_(core_, metadata_ports()),
-      controller_(core_, gossip_, metadata_, restore_guard_),
+      controller_(core_, gossip_, metadata_),
       commands_(core_, metadata_, [this] { return controller_address(); }),
-      admission_(core_, metadata_, restore_guard_, admission_ports()),
+      admission_(core_, metadata_, admission_ports()),
       disk_(core_, [this] {
         gossip_.broadcast();
         on_health();
       }) {
-  context.protocol_level = stream::protocol_level_first;
   core_.receive = [this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     receive(from, std::move(request), std::move(reply));
   };
@@ -100,7 +99,6 @@ Result<void> Agent::open() {
   // Otherwise once it has joined, so that a node which is refused leaves its directory empty.
   if (core_.identity.is_member()) {
     core_.broker.stamp.open(*core_.broker.volume);
-    restore_guard_.open();
     core_.overwritten.resume();
   }
   VARVE_TRY(collector_.load());
@@ -175,10 +173,7 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
   }
   core_.metadata = std::move(next);
   if (delta->nodes || !delta->groups.empty()) count_load();
-  // The metadata is empty again while it is copied from another node.
-  core_.broker.protocol_level =
-      std::max(core_.broker.protocol_level.load(), core_.metadata->level());
-  if (core_.broker.supports(stream::Feature::clock_epochs)) core_.transport.use_clock_epochs();
+  core_.transport.use_clock_epochs();
   if (core_.ready && core_.metadata->node(core_.self()) == nullptr)
     return fail({stream::Errc::broker_id_not_registered, "this node was removed from the cluster"});
   for (const GroupId& group : delta->groups) views_.touch(group.topic);
@@ -283,7 +278,6 @@ void Agent::become_ready() {
                    {{"node", std::int64_t{core_.self()}},
                     {"address", core_.address()},
                     {"cluster_id", stream::to_text(core_.identity.cluster)}});
-  restore_guard_.note_ready();
   set_ready(true);
   settings_.tick();
   replicas_.reconcile_all();

@@ -23,7 +23,6 @@
 #include "cluster/node/replicas/replicas.hpp"
 #include "cluster/node/replicas/settings_exchange.hpp"
 #include "cluster/node/replicas/steward.hpp"
-#include "cluster/node/restore/restore_guard.hpp"
 #include "cluster/node/restore/stamp_check.hpp"
 #include "cluster/node/start/admission.hpp"
 #include "cluster/node/start/start_gate.hpp"
@@ -163,7 +162,6 @@ class Agent {
   Rebuilds rebuilds_;
   Detours detours_;
   StampCheck stamp_check_{core_, gossip_};
-  RestoreGuard restore_guard_{core_, steward_};
   StartGate gate_{core_, gossip_, gate_ports()};
   MoveThrottle throttle_;
   MetadataReplica metadata_;

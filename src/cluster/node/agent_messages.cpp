@@ -48,7 +48,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
     admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
       (!core_.ready && !is_report &&
-       !kind.holds<Execute, Discard, AskRoster, IsGuarding, ListHealth, AskReport>())) {
+       !kind.holds<Execute, Discard, AskRoster, ListHealth, AskReport>())) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
@@ -315,7 +315,7 @@ void Agent::handle(const std::string& /*from*/, const message::AskRelocation& /*
 
 void Agent::handle(const std::string& /*from*/, const message::IsGuarding& /*ask*/,
                    const Respond<bool>& done) {
-  done({{}, restore_guard_.is_guarding()});
+  done({{}, false});
 }
 
 void Agent::handle(const std::string& from, const message::AskStart& /*ask*/,
@@ -332,9 +332,6 @@ void Agent::handle(const std::string& /*from*/, const message::FindCuts& find,
 }
 
 void Agent::describe_quorum(Done<Result<stream::MetadataQuorum>> done) {
-  if (!core_.broker.supports(stream::Feature::kafka_tools))
-    return done(Error(stream::Errc::unsupported_version,
-                      "until all nodes are upgraded, use 'varve node list'"));
   const auto tell = at_least_once(std::move(done),
                                   Result<stream::MetadataQuorum>(stream::closed_status().error()));
   const auto use = [tell](Response<stream::MetadataQuorum> response) {

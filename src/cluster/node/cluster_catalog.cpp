@@ -62,9 +62,7 @@ void ClusterCatalog::place_partitions(const stream::PlacePartitionsRequest& requ
   };
   if (request.assignments.empty())
     return submit(command::AddPartitions{request.topic, request.total, request.validate_only}, use);
-  if (supports(stream::Feature::kafka_tools)) return submit(request, use);
-  done({stream::Errc::invalid_replica_assignment,
-        "until all nodes are upgraded, add partitions without an assignment and reassign them"});
+  submit(request, use);
 }
 
 std::optional<std::string> ClusterCatalog::get(std::string_view key) const {

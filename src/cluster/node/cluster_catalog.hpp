@@ -20,7 +20,6 @@ class ClusterCatalog final : public stream::Catalog {
 
   std::string cluster_id() const override { return views().status().cluster_id; }
   stream::ClusterViewPtr cluster() const override { return views().cluster(); }
-  bool supports(stream::Feature feature) const override { return context_.supports(feature); }
   void describe_quorum(const Done<Result<stream::MetadataQuorum>>& done) override {
     agent_.describe_quorum(done);
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/metadata/backup_metadata.hpp"
+#include "cluster/node/replicas/note_ports.hpp"
 #include "cluster/node/replicas/partition_cache.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/share/group_settings.hpp"
@@ -112,18 +113,7 @@ void ClusterNode::connect_partitions() {
     raft::NodeControl::set_cache_owner(
         log, std::make_shared<PartitionCache>(std::move(cache), std::move(on_caught_up)));
   };
-  ports.append_note = [](Replicator& log, const stream::LogNote& note,
-                         const Done<Result<void>>& done) {
-    raft::NodeControl::append_note(
-        log, {{static_cast<std::uint32_t>(note.epoch)}, note.content},
-        [done](const auto& appended) { done(appended ? Result<void>() : appended.error()); });
-  };
-  ports.find_note = [](Replicator& log, const Done<Result<stream::LogNote>>& done) {
-    raft::NodeControl::find_note(log, [done](const Result<raft::Note>& note) {
-      if (!note) return done(note.error());
-      done(stream::LogNote{static_cast<std::int32_t>(note->epoch.value), note->content});
-    });
-  };
+  connect_notes(ports);
   ports.set_aside = [this](const TopicPartition& id, const Uuid& topic, Offset end) {
     return agent_.replicas().set_aside({topic, id.partition}, end);
   };
@@ -131,7 +121,6 @@ void ClusterNode::connect_partitions() {
   ports.snapshot_spread = snapshot_spread_;
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);
-  ports.confirm_marker = std::bind_front(&Peers::confirm_marker, &peers_);
   ports.confirm_marker_owed = std::bind_front(&Peers::owes_marker, &peers_);
   ports.rewind_offsets = [this](stream::RewindOffsets request, Done<Status> done) {
     request.recoveries = recoveries({request.topic_id, request.partition.partition});

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "cluster/protocol/messages.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster {
 

@@ -26,10 +26,8 @@ struct Observations {
   std::function<const GroupReport*(const GroupId&)> report{};
   std::function<std::uint64_t()> random{};
   std::function<Uuid()> random_uuid{};
-  bool kafka_settings = true;                           // all nodes support that Feature
   std::function<std::uint32_t(NodeId)> replicas_max{};  // empty: no limits
   std::function<void(const Status&)> on_full{};         // a command was refused for them
-  bool write_caching = true;                            // all nodes support that Feature
   std::function<bool(NodeId)> is_disk_full{};           // only heal() needs it
   std::function<bool(NodeId)> is_slow{};  // it is not usable, but can take part in a move
   CommonLevel supported{};                // only FinishUpgrade needs it

@@ -40,9 +40,8 @@ Status Planner::check_quorum(const GroupId& group, std::size_t factor) const {
   const TopicRecord* const topic = metadata_.topic(group.topic);
   if (topic == nullptr) return {};
   const bool same = metadata_.assignment(group)->factor == factor;
-  const Status status =
-      stream::check_cluster_config(topic->config, same ? &topic->config : nullptr, broker_,
-                                   static_cast<std::uint32_t>(factor), true);
+  const Status status = stream::check_cluster_config(topic->config, same ? &topic->config : nullptr,
+                                                     broker_, static_cast<std::uint32_t>(factor));
   if (status.ok()) return {};
   return {
       stream::Errc::invalid_replication_factor,
@@ -86,8 +85,7 @@ Status Planner::add(const command::CreateTopic& request) {
       stream::accept_config(topic.config, {}, broker_, static_cast<std::uint32_t>(factor));
   if (!settings) return stream::to_status(settings.error());
   status = stream::check_cluster_config(topic.config, nullptr, broker_,
-                                        static_cast<std::uint32_t>(factor), seen_.kafka_settings);
-  if (status.ok() && !seen_.write_caching) status = stream::refuse_write_caching(topic.config);
+                                        static_cast<std::uint32_t>(factor));
   if (!status.ok()) return status;
   plan_.result = static_cast<std::uint32_t>(factor);
 
@@ -161,11 +159,8 @@ Status Planner::add(const command::AlterConfig& command) {
     factor = std::min(factor, metadata_.assignment({old->id, i})->factor);
   if (auto accepted = stream::accept_config(*config, old->config, broker_, factor); !accepted)
     return stream::to_status(accepted.error());
-  Status status =
-      stream::check_cluster_config(*config, &old->config, broker_, factor, seen_.kafka_settings);
+  Status status = stream::check_cluster_config(*config, &old->config, broker_, factor);
   if (!status.ok()) return status;
-  if (Status refusal = stream::refuse_write_caching(*config); !seen_.write_caching && !refusal.ok())
-    return refusal;
   if (command.validate_only) return {};
 
   config_ = *config;

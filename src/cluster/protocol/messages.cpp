@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster::encoding {
 
@@ -20,7 +19,7 @@ void fields(Decoder& in, common::OneOf<T...>& v) {
   v.visit([&](auto& one) { in(one); });
 }
 
-// A change to any of these lists needs a new version of the control protocol.
+// Add fields with io.since(); see Encoder.
 void fields(auto& io, KeyValue& v) { io(v.key, v.value); }
 void fields(auto& io, stream::ConfigChange& v) {
   io(v.name, v.value);
@@ -158,22 +157,15 @@ Result<Envelope> decode_request(Bytes request) {
                              version, control_version));
   }
   Envelope envelope;
-  in(envelope.cluster, envelope.message);
-  if (tag == static_cast<std::uint8_t>(control_tag) && in.done()) return envelope;
+  if (tag == static_cast<std::uint8_t>(control_tag) && in.rest(envelope.cluster, envelope.message))
+    return envelope;
   return Error(stream::Errc::invalid_request, "this node cannot decode the request");
 }
 
-std::optional<std::uint32_t> level_of(const Response<Release>& response) {
-  if (response.status.ok()) return response.value.level;
-  if (response.status.code == stream::Errc::invalid_request) return stream::protocol_level_first;
-  return std::nullopt;
-}
-
-// Up to 0.3, the level was the minor version.
-std::optional<NodeRelease> older_release(const Response<Release>& response) {
-  const auto level = level_of(response);
-  if (!level) return std::nullopt;
-  return NodeRelease{fmt::format("0.{}", *level), *level};
+std::optional<NodeRelease> release_in(const Response<NodeRelease>& response) {
+  if (response.status.ok()) return response.value;
+  if (response.status.code != stream::Errc::invalid_request) return std::nullopt;
+  return NodeRelease{"of an unknown version", protocol_level_unset};
 }
 
 stream::Buffer encode_refusal(const Status& status) {
@@ -202,8 +194,7 @@ Response<T> decode_response(const Result<stream::Buffer>& reply) {
   bool has_value = false;
   encoding::Decoder in(*reply);
   in(response.status, has_value);
-  if (has_value) in(response.value);
-  if (in.done() && (has_value || !response.status.ok())) return response;
+  if (has_value ? in.rest(response.value) : in.rest() && !response.status.ok()) return response;
   return {{stream::Errc::unknown_server_error, "the node's response cannot be decoded"}};
 }
 

@@ -231,7 +231,7 @@ struct Recover {
   using Response = std::vector<PartitionRecovery>;
   bool dry_run = false;
 };
-struct AskRelease {
+struct AskRelease {  // only answered; send AskVersion instead
   using Response = Release;
 };
 struct IsAwaited {  // whether the sender of an Execute still waits for its outcome
@@ -261,7 +261,7 @@ struct DescribeQuorum {  // of the controller
 struct AskRelocation {  // by a new directory that a moved cluster has refused
   using Response = raft::Relocation;
 };
-struct IsGuarding {  // by the controller of a starting cluster: RestoreGuard::is_guarding
+struct IsGuarding {  // retired; it keeps its index
   using Response = bool;
 };
 struct CompareKeys {  // by a starting node
@@ -319,11 +319,8 @@ struct Response {
   std::error_code transport{};  // why there was no reply; not encoded
 };
 
-// The protocol level of the node that was asked; nullopt if it has not replied.
-VARVE_EXPORT std::optional<std::uint32_t> level_of(const Response<Release>& response);
-
-// What that reply says of a node that refuses AskVersion.
-VARVE_EXPORT std::optional<NodeRelease> older_release(const Response<Release>& response);
+// Of a reply to AskVersion; nullopt if there is none. A node that refuses it is below the floor.
+VARVE_EXPORT std::optional<NodeRelease> release_in(const Response<NodeRelease>& response);
 
 // The first byte of every request.
 inline constexpr std::byte control_tag{'C'};

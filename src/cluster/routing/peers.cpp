@@ -2,9 +2,7 @@
 
 #include <utility>
 
-#include "cluster/routing/marker_check.hpp"
 #include "cluster/routing/router.hpp"
-#include "stream/base/unsupported.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -38,8 +36,7 @@ routing::Router::Review review_marker(stream::MarkerRequest call,
 Peers::Peers(stream::Context& context, stream::Service& direct,
              stream::ReplicatedCoordinator& coordinator, Ports ports)
     : server_(std::make_shared<routing::RequestServer>(context, direct, coordinator, ports)),
-      router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))),
-      marker_check_(std::make_unique<routing::MarkerCheck>(*router_)) {}
+      router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))) {}
 
 Peers::~Peers() = default;
 
@@ -68,10 +65,6 @@ void Peers::write_marker(const stream::MarkerRequest& marker,
                     .review = review_marker(marker, std::move(check_office))});
 }
 
-void Peers::confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done) {
-  marker_check_->confirm(marker, std::move(done));
-}
-
 void Peers::supersede(const std::optional<stream::Subject>& subject) {
   if (subject) server_->supersede(*subject);
 }
@@ -87,11 +80,7 @@ void Peers::rewind_offsets(const stream::RewindOffsets& request,
   const bool needless =
       request.loss == stream::RewindOffsets::Loss::none && request.recoveries == 0;
   if (needless) return done({});
-  auto finish = [&context = router_->context(), done = std::move(done)](stream::Errc error) {
-    // A coordinator of release 0.1 cannot rewind, and must not block appends.
-    const bool unsupported = is_unsupported(context, stream::Feature::recovery_counts, error);
-    done({unsupported ? stream::Errc::none : confirmation(error)});
-  };
+  auto finish = [done = std::move(done)](stream::Errc error) { done({confirmation(error)}); };
   router_->request(std::nullopt, request, std::move(finish),
                    {internal_retry_time, internal_retry_time});
 }
@@ -133,8 +122,6 @@ void Peers::check_transaction(stream::ProducerId producer, const stream::TopicPa
 
 void Peers::join_transaction(const stream::JoinTransaction& request,
                              stream::Done<stream::Errc> done) {
-  if (!router_->context().supports(stream::Feature::transactions_v2))
-    return done(stream::Errc::unsupported_version);
   router_->request(std::nullopt, request,
                    [done = std::move(done)](stream::Errc error) { done(confirmation(error)); },
                    {internal_retry_time, internal_retry_time});
@@ -142,8 +129,6 @@ void Peers::join_transaction(const stream::JoinTransaction& request,
 
 void Peers::fence_transaction(const stream::FenceTransaction& request,
                               stream::Done<stream::Errc> done) {
-  if (!router_->context().supports(stream::Feature::transactions_v2))
-    return done(stream::Errc::unsupported_version);
   router_->request(std::nullopt, request,
                    [done = std::move(done)](stream::Errc error) { done(confirmation(error)); },
                    {internal_retry_time, internal_retry_time});

@@ -14,7 +14,6 @@
 namespace varve::inline v0::cluster {
 
 namespace routing {
-class MarkerCheck;
 class Router;
 class RequestServer;
 }  // namespace routing
@@ -96,15 +95,11 @@ class VARVE_EXPORT Peers {
   // For CommitMarks::Ports::find_end.
   void find_end(const stream::TopicPartition& partition, stream::Done<stream::OffsetResult> done);
 
-  // For PartitionPorts::confirm_marker.
-  void confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done);
-
   routing::Router& router() { return *router_; }
 
  private:
   const std::shared_ptr<routing::RequestServer> server_;
   const std::shared_ptr<routing::Router> router_;
-  const std::unique_ptr<routing::MarkerCheck> marker_check_;
 };
 
 }  // namespace varve::inline v0::cluster

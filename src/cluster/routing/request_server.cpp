@@ -55,9 +55,7 @@ void RequestServer::run(Call call, Stamp stamp, Done<Reply> done) {
 
 void RequestServer::run_stamped(Call call, Stamp stamp, Done<Reply> done) {
   if (stamp.ticket == 0) {
-    // Once the cluster is upgraded, a call that lacks its ticket is a late one from before.
-    const auto subject =
-        context_.supports(stream::Feature::call_tickets) ? subject_of(call) : std::nullopt;
+    const auto subject = subject_of(call);
     if (!subject) return dispatch(std::move(call), -1, std::move(done));
     return done(failed_reply(call, {unreachable_code(subject->target), "the call needs a ticket"}));
   }

@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "common/legacy_error_texts.hpp"
 #include "stream/base/outcomes.hpp"
 
 namespace varve::inline v0::cluster::routing {
@@ -125,8 +124,6 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
       const std::size_t i = leg.mapped().indexes[n];
       stream::FetchedPartition& result = results_[i] = std::move(fetched[n]);
       in_leg_[i] = false;
-      if (result.status.code == Errc::storage_error && !result.status.damaged)
-        result.status.damaged = legacy::damaged_offsets(result.status.message);
       if (needs_other_leader(result.status))
         result.status.code = Errc::leader_not_available;
       else if (!result.status.ok() || !result.batches.empty())
@@ -224,11 +221,7 @@ class RoutedDescription : public std::enable_shared_from_this<RoutedDescription>
       stream::DescribePartitions call{{}, with_producers_};
       for (const std::size_t i : indexes) call.partitions.push_back(results_[i].id);
       targets.emplace_back(call.partitions.front());
-      if (router_.context().supports(stream::Feature::time_ranges))
-        calls.push_back(
-            std::make_shared<const Call>(stream::DescribePartitionsV2{std::move(call)}));
-      else
-        calls.push_back(std::make_shared<const Call>(std::move(call)));
+      calls.push_back(std::make_shared<const Call>(stream::DescribePartitionsV2{std::move(call)}));
     }
     const stream::Gather<Reply> all(by_node.size(),
                                     [self = shared_from_this(), by_node](auto replies) {
@@ -246,8 +239,6 @@ class RoutedDescription : public std::enable_shared_from_this<RoutedDescription>
              std::vector<Reply> replies) {
     auto reply = replies.begin();
     for (const auto& [node, indexes] : by_node) {
-      if (auto* const old = reply->get_if<Descriptions>())
-        *reply = stream::DescribePartitionsV2::reply_of(std::move(*old));
       auto described = (*reply++).get<stream::DescribePartitionsV2::Reply>().begin();
       for (const std::size_t i : indexes) {
         described->description.id = std::move(results_[i].id);

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "stream/base/unsupported.hpp"
 #include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::cluster::routing {
@@ -101,8 +100,6 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
       TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
   auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {
     auto& ticket = reply.get<Ticket>();
-    if (lacks_tickets(ticket.status))
-      return transmit_without_ticket(node, target, call, timeout, done);
     if (ticket.status.code == Errc::request_timed_out)  // the call itself was not sent
       ticket.status.code = unreachable_code(target);
     if (!ticket.status.ok()) return done(failed_reply(*call, ticket.status));
@@ -115,37 +112,6 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
     });
   };
   transmit(node, target, std::move(ask), {}, std::min(timeout, usual_timeout), std::move(use));
-}
-
-// Release 0.1 refuses both a TicketCall and a call with a ticket, and runs neither.
-bool Router::lacks_tickets(const Status& refusal) const {
-  return is_unsupported(context_, stream::Feature::call_tickets, refusal.code);
-}
-
-void Router::report_outdated(std::int32_t node) {
-  std::unique_lock lock(mutex_);
-  if (!outdated_.insert(node).second) return;
-  lock.unlock();
-  context_.log(LogLevel::warn, "node_outdated",
-               {{"node", std::int64_t{node}},
-                {"remedy", "upgrade it; it lacks the checks against late messages"}});
-}
-
-// Nothing stops such a call from running after its retry.
-void Router::transmit_without_ticket(std::int32_t node, const Target& target,
-                                     const std::shared_ptr<const Call>& call, Millis timeout,
-                                     Done<Reply> done) {
-  report_outdated(node);
-  transmit(node, target, call, {}, timeout,
-           [this, node, call, done = std::move(done)](Reply reply) {
-             if (error_of(reply) != Errc::request_timed_out) return done(std::move(reply));
-             if (call->holds<stream::MarkerRequest>())
-               return done(Status{stream::ReplicatedCoordinator::marker_unanswered});
-             const std::string subject = subject_of(*call).value_or(Subject()).name;
-             context_.log(LogLevel::warn, "call_unanswered",
-                          {{"node", std::int64_t{node}}, {"subject", subject}});
-             done(std::move(reply));
-           });
 }
 
 void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
@@ -164,7 +130,7 @@ void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<c
     return done(failed_reply(*call, stream::closed_status()));
   }
   const std::uint64_t id = ++next_id_;
-  outstanding_.emplace(id, Outstanding{node, target, std::move(call), stamp, std::move(done)});
+  outstanding_.emplace(id, Outstanding{node, target, std::move(call), std::move(done)});
   const bool start_watching = !std::exchange(watching_, true);
   lock.unlock();
   if (start_watching) later(watch_interval, [this] { watch_outstanding(); });
@@ -188,11 +154,7 @@ void Router::on_transport(std::uint64_t id, Result<Buffer> result) {
         }
         auto reply = decode_reply(*sent.call, *result);
         if (reply) return sent.done(*std::move(reply));
-        Status why = stream::to_status(reply.error());
-        // The node went back to release 0.1 after it had issued the ticket.
-        if (sent.stamp.ticket != 0 && self->lacks_tickets(why))
-          why.code = unreachable_code(sent.target);
-        sent.done(failed_reply(*sent.call, why));
+        sent.done(failed_reply(*sent.call, stream::to_status(reply.error())));
       });
 }
 

@@ -6,7 +6,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/request_server.hpp"
@@ -65,8 +64,8 @@ class Router : public std::enable_shared_from_this<Router> {
   // Errc::request_timed_out if the node may have received the call, which includes that `target`
   // has moved away from it meanwhile, and usually with Errc::leader_not_available otherwise.
   //
-  // A call that has a subject gets a ticket first, unless `held` has one or the node runs release
-  // 0.1. `held` must stay valid until `done` is called.
+  // A call that has a subject gets a ticket first, unless `held` has one.
+  // `held` must stay valid until `done` is called.
   void attempt(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
                Millis timeout, Done<Reply> done, HeldTicket* held = nullptr, Review review = {});
 
@@ -93,16 +92,10 @@ class Router : public std::enable_shared_from_this<Router> {
     std::int32_t node = -1;
     Target target{};
     std::shared_ptr<const Call> call{};
-    Stamp stamp{};
     Done<Reply> done{};
     bool moved = false;  // at the last check
   };
 
-  bool lacks_tickets(const Status& refusal) const;
-  void report_outdated(std::int32_t node);
-  void transmit_without_ticket(std::int32_t node, const Target& target,
-                               const std::shared_ptr<const Call>& call, Millis timeout,
-                               Done<Reply> done);
   void transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
                 Stamp stamp, Millis timeout, Done<Reply> done);
   void start(Target target, Call call, Policy policy, Done<Reply> done);
@@ -124,7 +117,6 @@ class Router : public std::enable_shared_from_this<Router> {
   std::uint64_t next_id_ = 0;
   std::map<std::uint64_t, Outstanding> outstanding_;
   std::map<std::uint64_t, stream::Task> delayed_;
-  std::set<std::int32_t> outdated_;  // the nodes that have been reported
   bool watching_ = false;
 };
 

@@ -1,6 +1,5 @@
 #include "cluster/routing/routing_service.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "cluster/routing/append_lanes.hpp"
@@ -17,26 +16,6 @@ Router::Policy policy_for(Patience patience) {
   if (patience == Patience::report) return {.retry_time = Millis(5000)};
   if (patience == Patience::rebalance) return {.timeout = std::chrono::hours(24)};
   return {};
-}
-
-// For older leaders: from the first record at or after the time to the end. The end is asked first,
-// so that the search covers all records before it.
-void find_range_by_offsets(Router& router, const stream::FindTimeRange& range,
-                           Done<stream::TimeRangePart> done) {
-  using stream::ListOffset;
-  auto search = [&router, range, done = std::move(done)](const stream::OffsetResult& last) {
-    if (!last.status.ok()) return done({last.status});
-    const std::int64_t end = std::max(range.offset, last.offset);
-    const std::int64_t time = range.from < 0 ? ListOffset::earliest : range.from;
-    router.request(
-        range.of, ListOffset{range.of, time, range.isolation},
-        [offset = range.offset, end, done](const stream::OffsetResult& first) {
-          done({first.status, first.offset < 0 ? end : std::clamp(first.offset, offset, end), end,
-                true});
-        });
-  };
-  router.request(range.of, ListOffset{range.of, ListOffset::latest, range.isolation},
-                 std::move(search));
 }
 
 class RoutingService final : public stream::Service {
@@ -104,13 +83,7 @@ class RoutingService final : public stream::Service {
   void route(Sent<stream::DescribePartitionsV2>& sent) {
     direct_->send(std::move(sent.request), std::move(sent.done));
   }
-  void route(Sent<stream::FindTimeRange>& sent) {
-    if (router_.context().supports(stream::Feature::time_ranges)) return route(sent, {});
-    find_range_by_offsets(router_, sent.request, std::move(sent.done));
-  }
   void route(Sent<stream::DescribeShareGroup>& sent) {
-    if (!router_.context().supports(stream::Feature::share_backlogs))
-      return route(sent, policy_for(stream::DescribeShareGroup::traits.patience));
     send(stream::DescribeShareGroupV2{std::move(sent.request)}, std::move(sent.done));
   }
   void route(Sent<stream::FetchOffsets>& sent) { route(sent, policy_for(sent.request.patience)); }

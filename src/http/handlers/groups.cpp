@@ -11,7 +11,6 @@
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
 #include "stream/admin/group_lag.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -176,12 +175,9 @@ class GroupList : public std::enable_shared_from_this<GroupList> {
       : exchange_(exchange), limit_(limit), topic_(std::move(topic)) {}
 
   void find(const stream::ListGroupPage& page) {
-    const bool is_paged = exchange_.catalog().supports(stream::Feature::id_limits);
-    const auto found = [self = shared_from_this(), page, is_paged](const Groups& groups) {
-      self->add_names(groups, page.from,
-                      is_paged && groups.items.size() == stream::ListGroupPage::size);
-    };
-    is_paged ? exchange_.send(page, found) : exchange_.send(stream::ListGroups{}, found);
+    exchange_.send(page, [self = shared_from_this(), page](const Groups& groups) {
+      self->add_names(groups, page.from, groups.items.size() == stream::ListGroupPage::size);
+    });
   }
 
  private:

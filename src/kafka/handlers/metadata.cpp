@@ -135,7 +135,7 @@ void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResp
                                      !is_software_name(request.software_version))) {
     response.error = Code::invalid_request;
   } else {
-    advertise_versions(call, response);
+    advertise_versions(response);
     if (request.software_name == wire::software_without_topic_ids) withhold_topic_ids(response);
   }
 }

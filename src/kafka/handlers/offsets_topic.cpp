@@ -1,13 +1,11 @@
 #include "kafka/handlers/offsets_topic.hpp"
 
 #include "kafka/handlers/brokers.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::kafka {
 
 bool is_offsets_topic(const Call& call, std::string_view name) {
-  return name == offsets_topic_name && !call.catalog().topic(name) &&
-         call.catalog().supports(stream::Feature::offsets_topic);
+  return name == offsets_topic_name && !call.catalog().topic(name);
 }
 
 stream::TopicPtr find_readable_topic(const Call& call, std::string_view name) {

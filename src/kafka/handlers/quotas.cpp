@@ -8,7 +8,6 @@
 
 #include "kafka/client_quotas.hpp"
 #include "kafka/handlers/support.hpp"
-#include "stream/base/features.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -194,9 +193,7 @@ void handle(Call& call, wire::DescribeClientQuotasRequest& request,
 
 void handle(Call& call, wire::AlterClientQuotasRequest& request,
             wire::AlterClientQuotasResponse& response) {
-  stream::Status refused{call.authorize_cluster(Operation::alter_configs)};
-  if (refused.ok() && !call.catalog().supports(stream::Feature::shared_brokers))
-    refused = {Code::unsupported_version, "a node has a release without quotas; upgrade all nodes"};
+  const stream::Status refused{call.authorize_cluster(Operation::alter_configs)};
   QuotaAdmission admission(call.context());
   QuotaWriter writer(call);
   response.entries.reserve(request.entries.size());

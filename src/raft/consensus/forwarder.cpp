@@ -75,7 +75,7 @@ void Forwarder::advance() {
 void Forwarder::open_session() {
   const std::uint64_t now_ms = context_.host.now_ms();
   if (now_ms - queued_.front().since_ms > 2 * context_.patience_ms(leader_))
-    return refuse_queued("does not reply; forwarding needs release 0.3 or later there");
+    return refuse_queued("does not reply");
   send_at_ms_ = now_ms + context_.settings.election_ms / 2;
   context_.outbox.send(
       leader_,

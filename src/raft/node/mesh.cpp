@@ -279,9 +279,7 @@ void Mesh::greet_peer(const std::string& address,
       connection, std::max<std::uint64_t>(in_ms(options_.election) / 5, 50),
       std::clamp<std::uint64_t>(options_.window_bytes, 16u << 20, 48u << 20));
   peer.connection = connection;
-  Hello hello = greeting();
-  hello.has_site = excludes_first_release_;
-  connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(std::move(hello)));
+  connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(greeting()));
   connection->write(encode(Envelope{Kind::receipt}), encode(ReadReceipt{}));
   connection->coalesce(io_);
   troubles_.clear(address, PeerTrouble::Kind::unreachable);

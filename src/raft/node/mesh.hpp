@@ -48,9 +48,6 @@ class Mesh {
     return {protocol_version, options_.cluster, address_, site_.value_or(0)};
   }
 
-  // See NodeControl::exclude_first_release. Any thread.
-  void exclude_first_release(bool excluded) noexcept { excludes_first_release_ = excluded; }
-
   // Sends a message, or starts connecting and answers false. `host`: the name to expect in the
   // certificate where it is not that of the address.
   bool send(const std::string& address, const Envelope& envelope, std::vector<std::byte> payload,
@@ -110,7 +107,6 @@ class Mesh {
   net::Listener listener_;
   std::string address_;
   std::optional<std::uint64_t> site_;
-  std::atomic<bool> excludes_first_release_{false};
   std::map<std::string, Peer> peers_;
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why
   // Of the message that is being sent. Their memory is reused.

@@ -119,10 +119,6 @@ void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }
 
 void NodeControl::set_boot_time(std::int64_t boot_ms) const { shared_->boot_ms = boot_ms; }
 
-void NodeControl::exclude_first_release(bool excluded) const {
-  shared_->mesh.exclude_first_release(excluded);
-}
-
 void NodeControl::expect_skipped_records() const { shared_->skips_records = true; }
 
 void NodeControl::set_batch_hooks(const BatchHooks& hooks) const {

@@ -141,10 +141,6 @@ class VARVE_EXPORT NodeControl {
   // Those epochs then follow this date plus detail::uptime_ms(), instead of the system's clock.
   void set_boot_time(std::int64_t boot_ms) const;
 
-  // While it is set, nodes of release 0.1 refuse the new connections of this node's replicas, and
-  // so get no vote, acknowledgement or entry. Calls still work. Set it before a log is opened.
-  void exclude_first_release(bool excluded) const;
-
   // From now on, the logs of this node do not warn when they skip records that a peer has deleted.
   void expect_skipped_records() const;
 

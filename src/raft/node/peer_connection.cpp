@@ -11,7 +11,6 @@
 
 #include <xxhash.h>
 
-#include "common/legacy_error_texts.hpp"
 #include "raft/protocol/envelope.hpp"
 
 namespace varve::inline v0::raft {
@@ -71,9 +70,7 @@ void PeerConnection::close_as_refused(const std::string& address, Bytes refusal)
   Refusal decoded;
   Decoder decoder(refusal);
   decoder(decoded);
-  const bool is_elsewhere = decoded.kind == RefusalKind::unstated
-                                ? legacy::is_other_site(decoded.why)
-                                : decoded.kind == RefusalKind::other_site;
+  const bool is_elsewhere = decoded.kind == RefusalKind::other_site;
   close_cause_ = is_elsewhere ? detail::Cause::other_site : detail::Cause::rejected;
   close(address + " refused the connection: " + decoded.why);
 }

@@ -60,14 +60,16 @@ struct Hello {
   std::uint32_t protocol = protocol_version;
   std::string cluster{};
   std::string address{};   // of the node; empty: somebody who only asks
-  std::uint64_t site = 0;  // Relocation::site()
-  bool has_site = false;   // the field is sent even if it is 0
+  std::uint64_t site = 0;  // Relocation::site(); it need not be sent if it is 0
 };
 template <class Archive>
 void io(Archive& archive, Hello& hello) {
   archive(hello.protocol, hello.cluster, hello.address);
-  if constexpr (Archive::reads) hello.has_site = !archive.done();
-  if (hello.has_site || hello.site != 0) archive(hello.site);
+  if constexpr (Archive::reads) {
+    if (!archive.done()) archive(hello.site);
+  } else {
+    if (hello.site != 0) archive(hello.site);
+  }
 }
 
 // The node that has made a connection sends one to ask for them. They return on that connection.
@@ -85,7 +87,6 @@ void io(auto& archive, ReadReceipt& receipt) {
 // Why a connection is closed at once.
 enum class RefusalKind : std::uint8_t { unstated, general, other_site };
 
-// A receiver accepts a refusal that ends before `kind`.
 struct Refusal {
   std::string why{};
   RefusalKind kind = RefusalKind::unstated;
@@ -133,7 +134,6 @@ struct Ask {
 
   bool is_about_readers() const noexcept { return request >= Request::readers; }
 };
-// Only a request about readers has fields after `is_new`.
 void io(auto& archive, Ask& ask) {
   archive(ask.request, ask.member, ask.is_new);
   if (ask.is_about_readers()) archive(ask.reader);

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "stream/base/features.hpp"
 #include "varve/environment.hpp"
 
 namespace varve::inline v0::stream {
@@ -89,9 +88,6 @@ void list_open_transactions(Service& service, Done<OpenTransactions> done) {
 
 void abort_open_transaction(Service& service, const std::string& id,
                             std::optional<std::int64_t> start_ms, Done<Status> done) {
-  if (!service.catalog().supports(Feature::transactions_v2))
-    return done(
-        {Errc::unsupported_version, "upgrade all nodes, or wait for the transaction's timeout"});
   auto fence = [&service, start_ms, done = std::move(done)](const TransactionDescription& found) {
     if (found.error != Errc::none) return done(explain_abort(found.error));
     if (has_transaction_ended(found) || (start_ms && *start_ms != found.start_time))

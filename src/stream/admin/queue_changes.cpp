@@ -12,7 +12,6 @@
 #include "stream/admin/queue_status.hpp"
 #include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/base/features.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 #include "stream/topic/topic_rules.hpp"
@@ -31,8 +30,6 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
         done_(std::move(done)) {}
 
   void begin() {
-    if (!service_.catalog().supports(Feature::share_groups))
-      return finish({Errc::unsupported_version, "queues need release 0.2 on every node"});
     if (Status status = check_names(); !status.ok()) return finish(std::move(status));
     service_.send(DescribeGroup{change_.name}, next(&QueueChanger::on_group));
   }

@@ -9,7 +9,6 @@
 #include "stream/admin/group_lag.hpp"
 #include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/base/features.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 
@@ -131,7 +130,6 @@ void describe_queues(Service& service, const std::vector<std::string>& names,
 }
 
 void list_queues(Service& service, const std::string& from, Done<Listing<std::string>> done) {
-  if (!service.catalog().supports(Feature::share_groups)) return done({});
   add_queue_names(service, {from}, {}, std::move(done));
 }
 

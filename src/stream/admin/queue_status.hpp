@@ -19,7 +19,7 @@ struct QueuePartition {
   std::int64_t start = -1;  // the first unfinished record
   std::int64_t end = -1;
   std::int64_t lag = -1;
-  std::optional<ShareJobs> jobs{};  // also nullopt without Feature::share_backlogs
+  std::optional<ShareJobs> jobs{};
 };
 
 // -1: unknown.

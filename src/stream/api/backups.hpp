@@ -14,8 +14,6 @@ struct BackupReply {
   void fields(auto& io) { io(status, answer); }
 };
 
-// Both need Feature::backups.
-
 struct PartitionBackup {
   using Reply = BackupReply;
   static constexpr RequestTraits traits{

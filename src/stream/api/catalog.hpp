@@ -14,8 +14,6 @@
 
 namespace varve::inline v0::stream {
 
-enum class Feature : std::uint32_t;
-
 inline Status not_a_cluster() {
   return {Errc::invalid_request, "this broker is a single node; start it with a cluster address"};
 }
@@ -37,9 +35,7 @@ class VARVE_EXPORT Catalog {
 
   // The cluster. The defaults are those of a single node, whose view is null.
   virtual ClusterViewPtr cluster() const { return nullptr; }
-  // Whether all nodes have it. Once true, it stays true.
-  virtual bool supports(Feature /*feature*/) const { return true; }
-  // Errors: Errc::leader_not_available, Errc::unsupported_version.
+  // Errors: Errc::leader_not_available.
   virtual void describe_quorum(const Done<Result<MetadataQuorum>>& done);
   // Tells the other nodes the HOST:PORT at which clients reach a listener of this node.
   virtual void advertise(const std::string& /*listener*/, const std::string& /*endpoint*/) {}

@@ -11,7 +11,6 @@ inline constexpr Check incomplete{"incomplete", Severity::error};  // a check co
 // The cluster and its nodes.
 inline constexpr Check unavailable{"unavailable", Severity::error};
 inline constexpr Check starting{"starting", Severity::warning};
-inline constexpr Check node_outdated{"node-outdated", Severity::warning};
 inline constexpr Check upgrade_held{"upgrade-held", Severity::warning};
 inline constexpr Check link_broken{"link-broken", Severity::warning};
 inline constexpr Check clock_skew{"clock-skew", Severity::warning};

@@ -1,5 +1,5 @@
 // Requests of Kafka's consumer group protocol (KIP-848), in which the coordinator assigns the
-// partitions. They need Feature::consumer_groups.
+// partitions.
 #pragma once
 
 #include <cstdint>

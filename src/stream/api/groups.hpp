@@ -198,8 +198,7 @@ struct ListGroups {
   static void fields(auto& /*io*/) {}
 };
 
-// The first `size` groups whose names are not less than `from`; fewer only at the end. Between nodes
-// it needs Feature::id_limits.
+// The first `size` groups whose names are not less than `from`; fewer only at the end.
 struct ListGroupPage {
   using Reply = Listing<GroupDescription>;
   static constexpr RequestTraits traits{
@@ -280,8 +279,7 @@ struct DeleteOffsets {
 };
 
 // Moves the offsets that groups have committed beyond the end of a log back to that end. A
-// partition that may have lost records sends it before it appends any. Between nodes it needs
-// Feature::recovery_counts.
+// partition that may have lost records sends it before it appends any.
 struct RewindOffsets {
   using Reply = Errc;
   static constexpr RequestTraits traits{.kind = 26, .needs_barrier = true};

@@ -57,10 +57,9 @@ struct NodeCondition {
   std::int64_t clock_ms = -1;  // its own wall clock when it reported; -1: unknown
   std::int64_t clock_skew_ms = 0;  // how far that is ahead of the cluster's time
   // fields() leaves out the following.
-  bool is_opening = false;   // it has replicas left to open
-  bool is_outdated = false;  // its release reports no findings
-  Findings findings{};       // of its parts
-  DiskSpace space{};         // within DiskLimits; see DiskBudget::space()
+  bool is_opening = false;  // it has replicas left to open
+  Findings findings{};      // of its parts
+  DiskSpace space{};        // within DiskLimits; see DiskBudget::space()
 
   // A full or slow node still serves reads, and forwards writes.
   bool passes_probes() const {

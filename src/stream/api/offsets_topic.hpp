@@ -1,5 +1,5 @@
 // Requests that read the state of the groups as Kafka's topic __consumer_offsets. The catalog does
-// not have that topic. Between nodes they need Feature::offsets_topic.
+// not have that topic.
 #pragma once
 
 #include <cstdint>

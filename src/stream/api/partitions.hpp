@@ -351,7 +351,7 @@ struct DescribePartitions {
   void fields(auto& io) { io(partitions, with_producers); }
 };
 
-// What routing sends instead, once the cluster has Feature::time_ranges.
+// What routing sends instead.
 struct DescribePartitionsV2 {
   struct Item {
     PartitionDescription description{};

@@ -1,5 +1,4 @@
-// Requests of share groups. Between nodes they need Feature::share_groups. Consumers use those
-// that deliver records through a ShareSession.
+// Requests of share groups. Consumers use those that deliver records through a ShareSession.
 #pragma once
 
 #include <cstdint>
@@ -88,8 +87,7 @@ struct ShareProgress {
   std::int64_t start = -1;      // all records below it are finished; -1 before the first fetch
   std::int64_t end = -1;        // no record from here on has been delivered
   std::int64_t unfinished = 0;  // offsets between the two
-  // The parts of `unfinished`; nullopt without Feature::share_backlogs. Only DescribeShareGroupV2
-  // sends it between nodes.
+  // The parts of `unfinished`. Only DescribeShareGroupV2 sends it between nodes.
   std::optional<ShareJobs> jobs{};
 
   // What tools show: `jobs`, where the records that were never delivered are ready too. `first` is
@@ -124,7 +122,7 @@ struct DescribeShareGroup {
   void fields(auto& io) { io(group); }
 };
 
-// What routing sends instead, once the cluster has Feature::share_backlogs.
+// What routing sends instead.
 struct DescribeShareGroupV2 {
   struct Reply : ShareGroupDescription {
     void fields(auto& io) {
@@ -277,7 +275,6 @@ struct ShareRetryRules {
   void fields(auto& io) { io(backoff, backoff_max, dead_letter_topic); }
 };
 
-// Needs Feature::share_retries.
 struct AcknowledgeSharesV2 {
   using Reply = ItemErrors;
   static constexpr RequestTraits traits{.kind = 42, .patience = Patience::report};
@@ -313,7 +310,7 @@ struct DeadLetterClaim {
 };
 
 // Stores the outcome of `last`, and claims the next dead letters of one partition. Other sessions
-// do not get them for `duration`. Needs Feature::share_retries.
+// do not get them for `duration`.
 struct ClaimDeadLetters {
   using Reply = DeadLetterClaim;
   static constexpr RequestTraits traits{.kind = 43, .patience = Patience::report};

@@ -20,7 +20,6 @@ struct TimeRangePart {
 };
 
 // Timestamps may be in any order. A request reads a bounded number of records, usually none.
-// Between nodes it needs Feature::time_ranges; without that, the part reaches to the end.
 struct FindTimeRange {
   using Reply = TimeRangePart;
   static constexpr RequestTraits traits{.kind = 94, .owner = Owner::leader, .may_repeat = true};

@@ -91,7 +91,7 @@ struct EndTransaction {
 };
 
 // In version 2 of the protocol (KIP-890) each transaction has its own producer epoch, so a late
-// request cannot reach the next one. The next three requests need Feature::transactions_v2.
+// request cannot reach the next one.
 
 // Adds a partition or a group at its first write, and begins the transaction if necessary. A stale
 // epoch is Errc::invalid_producer_epoch.

@@ -28,11 +28,10 @@ Result<bool> ArchiveDownload::cover(LogDownload& log, BackupPartition wanted, Of
   parts_.clear();
   start_ = offsets.begin;
   VARVE_TRY_ASSIGN(const auto listed, list(wanted, offsets));
-  if (!listed && wanted.hold == 0) return false;
   bool has_read = false;
   for (Offset next = start_; next < offsets.end;) {
-    std::optional<LogPart> part = listed ? find_copied(*listed, next) : std::nullopt;
-    if (!part && listed && parts_.empty()) part = take_previous(log, *listed, {next, offsets.end});
+    std::optional<LogPart> part = find_copied(listed, next);
+    if (!part && parts_.empty()) part = take_previous(log, listed, {next, offsets.end});
     if (!part) {
       wanted.start = as_number(next);
       VARVE_TRY_ASSIGN(part, log.download({BackupAction::prepare_archived, wanted}));
@@ -59,20 +58,17 @@ std::vector<CopiedObject> ArchiveDownload::objects() const {
   return all;
 }
 
-// Nullopt if the leader has an older release.
-Result<std::optional<ArchiveDownload::Keys>> ArchiveDownload::list(BackupPartition wanted,
-                                                                   OffsetRange offsets) {
+Result<ArchiveDownload::Keys> ArchiveDownload::list(BackupPartition wanted, OffsetRange offsets) {
   Keys keys;
   for (Offset next = offsets.begin; next < offsets.end;) {
     wanted.start = as_number(next);
     const auto answer = client_.ask({BackupAction::list_archived, wanted});
-    if (!answer && answer.error() == Errc::invalid_request) return std::optional<Keys>();
     if (!answer) return answer.error();
     keys.insert(answer->files.begin(), answer->files.end());
     if (answer->token <= next.value) break;
     next = {answer->token};
   }
-  return std::optional(std::move(keys));
+  return keys;
 }
 
 // Only the first part may have objects that have expired, because the join leaves those out.

@@ -24,8 +24,7 @@ class ArchiveDownload {
         previous_(std::move(previous)) {}
 
   // Makes the parts cover `offsets`, except for a beginning that has expired, and returns whether it
-  // had to read an object. Without a BackupPartition::hold it does nothing if the leader cannot
-  // name its objects.
+  // had to read an object.
   Result<bool> cover(LogDownload& log, BackupPartition wanted, OffsetRange offsets);
 
   // After cover().
@@ -36,7 +35,7 @@ class ArchiveDownload {
  private:
   using Keys = std::set<std::string>;
 
-  Result<std::optional<Keys>> list(BackupPartition wanted, OffsetRange offsets);
+  Result<Keys> list(BackupPartition wanted, OffsetRange offsets);
   std::optional<LogPart> find_copied(const Keys& listed, Offset offset) const;
   std::optional<LogPart> take_previous(LogDownload& log, const Keys& listed, OffsetRange offsets);
 

@@ -41,7 +41,6 @@ enum class BackupAction : std::uint8_t {
   read,     // a chunk of such a file
   renew,
   release,
-  // These need Feature::backup_deltas.
   digest,            // digest_span() of a prepared file, as the token
   outline,           // make_outline() of a prepared file, as the chunk
   prepare_archived,  // as `prepare`, for the archived segment that has the partition's `start`
@@ -69,7 +68,7 @@ struct BackupStep {
 };
 
 struct BackupAnswer {
-  // After `begin`: 1 with Feature::backup_deltas. After `hold`, and after `prepare_archived` without
+  // After `begin`: 1. After `hold`, and after `prepare_archived` without
   // files: the partition's start offset, including its archive.
   std::uint64_t token = 0;
   std::vector<BackupPartition> partitions{};

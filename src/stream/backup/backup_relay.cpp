@@ -34,10 +34,6 @@ void relay_backup(Service& service, std::string_view request, Done<Result<std::s
   if (!decoded || !fits_one_request(decoded->steps))
     return done(malformed_backup_message().error());
   if (service.is_closed()) return done(closed_status().error());
-  if (!service.catalog().supports(Feature::backups)) {
-    return done(Error(Errc::unsupported_version,
-                      "not all nodes are known to support backups; upgrade them, then try again"));
-  }
   const Gather<BackupReply> all(
       decoded->steps.size(),
       [directory = service.location(), done = std::move(done)](std::vector<BackupReply> replies) {

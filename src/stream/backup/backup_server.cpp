@@ -226,7 +226,7 @@ Result<BackupAnswer> BackupServer::begin(const BackupStep& step) {
   if (!session->cut || session->cut->attempt < step.attempt) session->cut = Cut{step.attempt};
   lock.unlock();
   context_.log(LogLevel::info, "backup_started", {{"attempt", std::int64_t{step.attempt}}});
-  return BackupAnswer{context_.supports(Feature::backup_deltas) ? 1u : 0u, partitions_in(metadata)};
+  return BackupAnswer{1, partitions_in(metadata)};
 }
 
 void BackupServer::pause(const BackupStep& step, const CoordinatorStores& stores,

@@ -24,7 +24,7 @@ struct LogPart {
 // reuse their contents. All members block.
 class LogDownload {
  public:
-  // `reuses`: the broker has Feature::backup_deltas.
+  // `reuses`: earlier copies may have some of its contents.
   LogDownload(BackupClient& client, BackupTarget& target, const BackupOptions& options,
               std::string folder, bool reuses);
 

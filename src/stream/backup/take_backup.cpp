@@ -86,17 +86,15 @@ class BackupAttempt {
 
   LogDownload download_of(const std::string& folder) {
     // Tables are encoded anew for each backup.
-    return {client_, target_, options_, folder, has_deltas_ && is_partition_folder(folder)};
+    return {client_, target_, options_, folder, is_partition_folder(folder)};
   }
 
   // Holds all partitions, and finds the starts of their logs and archives.
   Result<std::vector<BackupPartition>> begin() {
     VARVE_TRY_ASSIGN(const BackupAnswer listed, client_.ask({BackupAction::begin}));
-    has_deltas_ = listed.token != 0;
-    if (options_.include_archived && !has_deltas_) {
+    if (listed.token == 0) {  // its answers would not show that a partition has an archive
       return Error(Errc::unsupported_version,
-                   "not all nodes are known to support backups of archived records; upgrade them, "
-                   "or give --exclude-archived (clear BackupOptions::include_archived)");
+                   "the broker's protocol level is too low for this release; finish its upgrade");
     }
     archive_starts_.clear();
     return hold(listed.partitions);
@@ -152,7 +150,7 @@ class BackupAttempt {
       }
       held.push_back(answers[i]->partitions.front());
       const Offset start{answers[i]->token};
-      if (has_deltas_ && start < as_offset(held.back().start))
+      if (start < as_offset(held.back().start))
         archive_starts_.try_emplace(folder_of(held.back()), start);
     }
     return held;
@@ -221,9 +219,7 @@ class BackupAttempt {
       if (!options_.include_archived) continue;
       VARVE_TRY_ASSIGN(contents.back(), join_archive(folder, local));
     }
-    // Release 0.2 does not say where an archive begins.
-    if (has_deltas_)
-      VARVE_TRY(store_contents(target_.path_of(""), std::move(contents), options_.file_mode));
+    VARVE_TRY(store_contents(target_.path_of(""), std::move(contents), options_.file_mode));
     BackupReport report{sizes_.size()};
     std::set<std::string> folders;
     for (const auto& [folder, size] : sizes_) {
@@ -238,7 +234,6 @@ class BackupAttempt {
   BackupTarget& target_;
   ArchiveDownloads& archives_;
   const BackupOptions& options_;
-  bool has_deltas_ = false;
   bool has_cut_ = false;
   std::uint64_t pause_ = 0;
   std::vector<BackupPartition> cut_;

@@ -58,7 +58,7 @@ Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   if (!storage && !is_on) return journal_;
   JournalOptions options;
   if (is_on) options.write_back_bytes = context.options.journal_bytes;
-  options.enabled = [&context, is_on] { return is_on && context.supports(Feature::journal); };
+  options.enabled = [is_on] { return is_on; };
   options.direct_io = context.options.journal_direct_io;
   finding_ = std::make_shared<FindingSlot>(context.findings);
   options.logger = std::make_shared<EventTap>(

@@ -15,7 +15,6 @@
 #include "stream/base/directory_stamp.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
-#include "stream/base/features.hpp"
 #include "stream/base/finding_board.hpp"
 #include "stream/base/node_capacity.hpp"
 #include "stream/base/turns.hpp"
@@ -53,8 +52,6 @@ struct Context {
   Turns slow_work{executor};  // that can fall due in all partitions at once
   mutable FindingBoard findings{};
   std::shared_ptr<Outcomes> outcomes = make_outcomes();
-  // What all nodes of the cluster support. It never falls once the broker is open.
-  std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
   std::shared_ptr<IdBudget> producer_budget = make_producer_budget(*this);
   DirectoryStamp stamp{};
   BrokerJournal journal{};
@@ -63,10 +60,6 @@ struct Context {
   std::shared_ptr<ReadAhead> read_ahead = make_read_ahead(*this);
   std::shared_ptr<BrokerClock> clock = install_broker_clock(options);  // may be null
   DeletionRules deletion{options};
-
-  bool supports(Feature feature) const {
-    return protocol_level >= static_cast<std::uint32_t>(feature);
-  }
 
   // For stamps. Nothing may be deleted by it.
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }

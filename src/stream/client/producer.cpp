@@ -371,9 +371,7 @@ Result<void> Producer::Impl::end(bool commit) {
   if (std::exchange(begun_, false)) {
     error = service_->ask(EndTransaction{transaction_, commit});
   }
-  // Without tickets, only a new epoch keeps late calls from the next transaction.
-  needs_init_ =
-      failure_ || error != Errc::none || !service_->catalog().supports(Feature::call_tickets);
+  needs_init_ = failure_ || error != Errc::none;
   failure_.reset();
   enlisted_.clear();
   in_transaction_ = false;

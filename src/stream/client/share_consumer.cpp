@@ -140,8 +140,6 @@ struct ShareConsumer::Impl {
   Result<void> release_after(const Location& record, Millis delay) {
     if (delay < Millis(0) || delay > ShareRetryRules::delay_max)
       return Error(Errc::invalid_request, "the delay of a record must be from 0 to 7 days");
-    if (!service_->catalog().supports(Feature::share_retries))
-      return Error(Errc::unsupported_version, "delayed records need release 0.3 on every node");
     VARVE_TRY(acknowledge(record, Disposition::release));
     verdicts_.back().delay = delay;
     return {};
@@ -293,8 +291,6 @@ Result<ShareConsumer> Broker::share_consumer(std::vector<std::string> topics,
     return Error(Errc::invalid_group_id, "set ShareConsumerOptions::group to 1 to 4096 bytes");
   if (options.records_max == 0)
     return Error(Errc::invalid_request, "ShareConsumerOptions::records_max must be at least 1");
-  if (!service_->catalog().supports(Feature::share_groups))
-    return Error(Errc::unsupported_version, "share groups need release 0.2 on every node");
   for (const std::string& name : topics) {
     const auto resolved = wait_for<TopicResult>(
         [&](auto done) { service_->catalog().resolve_topic(name, true, std::move(done)); });

@@ -52,8 +52,6 @@ std::string encode_generation(std::uint32_t generation) {
 
 void CommitMarks::maintain(std::uint32_t generation, Done<Status> done) {
   if (!ports_.find_end) return done({});
-  if (!context_.supports(Feature::commit_marks) && !table_.get(marks_key))
-    return done({Errc::unsupported_version});
   std::vector<TopicPartition> unknown;
   {
     const std::lock_guard lock(mutex_);

@@ -28,14 +28,6 @@ void refuse(const CoordinatorRequest& sent, Errc why) {
   });
 }
 
-// A leader of release 0.1 refuses a late marker only after it has stored one of a greater
-// coordinator epoch, which takes an election.
-void resign(ReplicatedTable& table) {
-  table.go_offline({varve::Errc::not_leader,
-                    "the coordinator steps down, because a marker may still reach a node of "
-                    "release 0.1; upgrade all nodes"});
-}
-
 // A restore from snapshots may have to take the table back to the time of the earliest one.
 Millis history_for_restores(Millis spread, const ReplicatedTable& table) {
   const bool has_commits = table.get(marks_key) && !table.scan(transactions_prefix).empty();
@@ -199,14 +191,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
       if (!self->is_active()) return checked({Errc::not_coordinator});
       barrier ? self->confirm(checked) : checked({});
     };
-    auto finish = [this, done = std::move(done)](const Status& status) {
-      if (status.code == marker_unanswered && is_active()) {
-        end();
-        resign(*table_);
-      }
-      done(status);
-    };
-    ports_.write_marker(marker, std::move(check_office), hold(std::move(finish)));
+    ports_.write_marker(marker, std::move(check_office), hold(std::move(done)));
   }
 
   void enqueue(Store::Changes changes, Done<Status> done) {
@@ -313,12 +298,6 @@ Result<void> ReplicatedCoordinator::import_tables(const Table& metadata, const T
 
 void ReplicatedCoordinator::on_leadership(std::optional<Leadership> leadership) {
   std::unique_lock lock(mutex_);
-  // The markers of the previous period may be on their way, without tickets.
-  if (leadership && std::exchange(last_epoch_, leadership->epoch) == leadership->epoch &&
-      !context_.supports(Feature::call_tickets)) {
-    last_epoch_.reset();
-    return resign(*table_);
-  }
   const SessionPtr next =
       leadership ? std::make_shared<Session>(context_, ports_, table_, *leadership) : nullptr;
   const SessionPtr previous = std::exchange(session_, next);

@@ -25,8 +25,6 @@ struct CoordinatorStores;
 class VARVE_EXPORT ReplicatedCoordinator {
  public:
   static constexpr const char* folder = "_coordinator";
-  // From Ports::write_marker: a leader of release 0.1 may store the marker at any later time.
-  static constexpr Errc marker_unanswered = Errc::fenced_state_epoch;
 
   // Succeeds if the coordinator that has decided a transaction is still in office. Only with
   // `barrier` does it ask the other replicas.
@@ -111,7 +109,6 @@ class VARVE_EXPORT ReplicatedCoordinator {
   std::shared_ptr<ReplicatedTable> table_;
   SessionPtr session_;
   std::uint64_t period_ = 0;
-  std::optional<std::int32_t> last_epoch_;  // in which this node served
   bool loaded_ = false;
 };
 

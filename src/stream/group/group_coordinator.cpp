@@ -219,7 +219,7 @@ StoredOffset GroupCoordinator::to_stored(const CommitOffsets& request,
                                          const Uuid& topic_id) const {
   StoredOffset stored{topic_id, offset.offset, offset.leader_epoch, context_.now_ms(),
                       offset.metadata};
-  if (request.retention && context_.supports(Feature::offset_expiry)) {
+  if (request.retention) {
     stored.expire_time_ms = stored.commit_time_ms +
                             std::clamp(*request.retention, Millis(0), offset_retention_max).count();
   }
@@ -312,9 +312,6 @@ void GroupCoordinator::handle(ConsumerHeartbeat request, Done<ConsumerHeartbeatR
   const std::lock_guard lock(mutex_);
   const auto refuse = [&](Errc error, const char* why) { after.reply(done, {{error, why}}); };
   if (const Errc error = check_name(who.group); error != Errc::none) return refuse(error, "");
-  // Clients retry this code, which a new cluster needs until it has learned its nodes' releases.
-  if (!context_.supports(Feature::consumer_groups))
-    return refuse(Errc::coordinator_load_in_progress, "a node runs an older release; upgrade it");
   if (is_share_group(who.group))
     return refuse(Errc::group_id_not_found, "this is a share group; use another group id");
   auto entry = entries_.find(who.group);

@@ -9,9 +9,9 @@
 #include <fmt/ranges.h>
 
 #include "stream/api/checks.hpp"
-#include "stream/base/features.hpp"
 #include "stream/base/finding_history.hpp"
 #include "stream/base/outcomes.hpp"
+#include "stream/base/protocol_level.hpp"
 #include "stream/health/diagnosis.hpp"
 #include "stream/node/node_findings.hpp"
 #include "stream/share/group_settings.hpp"
@@ -74,10 +74,6 @@ Findings findings_of_node(const NodeInfo& node, const Findings& reported) {
   if (node.kept_copies > 0)
     all.emplace_back(checks::kept_copies, name + " has quarantined replicas",
                      "check them for lost records; 'varve node list' names them");
-  if (now.is_outdated)
-    all.emplace_back(checks::node_outdated,
-                     name + " runs an older release, so not all of its faults are known",
-                     "upgrade it, and read its log meanwhile");
   for (const Finding& one : reported)
     all.emplace_back(one).cause = fmt::format("node {}: {}", node.id, one.cause);
   for (Finding& one : all) one.node = node.id;

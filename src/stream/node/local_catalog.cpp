@@ -182,8 +182,7 @@ Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   VARVE_TRY_ASSIGN(
       const TopicSettings settings,
       accept_config(topic.config, old ? old->config : TopicConfig(), context_.options));
-  VARVE_TRY(check_cluster_config(topic.config, old ? &old->config : nullptr, context_.options, 1,
-                                 /*upgraded=*/true)
+  VARVE_TRY(check_cluster_config(topic.config, old ? &old->config : nullptr, context_.options, 1)
                 .result());
   auto next = std::make_shared<const TopicMetadata>(std::move(topic));
   if (validate_only) return next;

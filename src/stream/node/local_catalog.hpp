@@ -43,7 +43,6 @@ class LocalCatalog final : public Catalog {
   void count(BrokerCounters& counters) const;
 
   std::string cluster_id() const override { return cluster_id_; }
-  bool supports(Feature feature) const override { return context_.supports(feature); }
   std::vector<TopicPtr> topics() const override;
   TopicPtr topic(std::string_view name) const override;
   TopicPtr topic(const Uuid& id) const override;

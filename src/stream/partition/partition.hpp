@@ -136,7 +136,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The greatest such offset, which may be beyond this replica's end.
   std::int64_t deleted_below() const { return state_.deleted_below(); }
   // See PartitionPorts. Errors: varve::Errc::closed while the log is not open.
-  bool has_notes() const { return ports_.append_note != nullptr; }
   virtual void append_note(const LogNote& /*note*/, const Done<Result<void>>& done) {
     done(varve::Errc::closed);
   }

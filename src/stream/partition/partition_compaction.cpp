@@ -18,8 +18,7 @@ class PartitionPass final : public BatchCompactor {
       : state_(state),
         delete_retention_(delete_retention),
         producer_expiration_(context.deletion.producer_expiration()),
-        levels_(levels),
-        upgraded_(context.supports(Feature::kafka_compaction)) {}
+        levels_(levels) {}
 
   bool is_control(const BatchView& batch) const override {
     const auto stored = view_stored(batch);
@@ -29,7 +28,7 @@ class PartitionPass final : public BatchCompactor {
   // A batch that changes loses its producer, so only an unchanged one needs its marker.
   std::optional<Timestamp> expiry(const BatchView& batch) override {
     const auto stored = view_stored(batch);
-    if (!upgraded_ || !stored || !stored->header.transactional()) return std::nullopt;
+    if (!stored || !stored->header.transactional()) return std::nullopt;
     const BatchHeader& header = stored->header;
     if (!header.control()) {
       needs_marker_.insert(header.producer.id);
@@ -46,23 +45,20 @@ class PartitionPass final : public BatchCompactor {
   // The log's own encoding loses nothing of other batches, and joins small ones.
   bool rewrites(const BatchView& batch) const override {
     const auto stored = view_stored(batch);
-    return upgraded_ && stored && (stored->header.codec() != 0 || stored->header.log_append_time());
+    return stored && (stored->header.codec() != 0 || stored->header.log_append_time());
   }
 
   Result<Buffer> rewrite(const BatchView& batch, const KeptRecords& kept) override {
     return compact_stored_batch(batch.encoded->bytes, kept, levels_);
   }
 
-  void finish(Offset end) override {
-    if (upgraded_) state_.note_compacted(as_number(end));
-  }
+  void finish(Offset end) override { state_.note_compacted(as_number(end)); }
 
  private:
   PartitionState& state_;
   const Millis delete_retention_;
   const Millis producer_expiration_;
   const CompressionLevels levels_;
-  const bool upgraded_;  // otherwise a node of release 0.1 may get a copy of this log
   std::unordered_set<std::int64_t> needs_marker_;  // producer ids
 };
 

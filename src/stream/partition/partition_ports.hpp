@@ -87,10 +87,6 @@ struct PartitionPorts {
   std::function<void(std::int64_t producer_id, const TopicPartition&, Done<Result<bool>>)>
       confirm_marker_owed{};
 
-  // Optional. For a marker that came without a ticket: true if, at some time after this call, the
-  // coordinator was ending the producer's transaction with that outcome.
-  std::function<void(const MarkerRequest&, Done<bool>)> confirm_marker{};
-
   // Stores a DeleteRecords offset in the metadata, unless a higher one is there. Each node then
   // calls Partition::set_start_offset().
   std::function<void(const TopicPartition&, const Uuid& topic_id, std::int64_t offset,

@@ -331,7 +331,6 @@ Result<void> PartitionState::replay(std::int64_t until) {
   std::int64_t resume = end_;
   Timestamp oldest = Timestamp::max();
   const auto visit = [&](const BatchView& batch) -> Result<bool> {
-    if (!context_.supports(Feature::call_tickets)) report_conflict(batch);
     const std::lock_guard lock(mutex_);
     apply_stored(batch);
     oldest = std::min(oldest, batch.append_time);
@@ -356,25 +355,6 @@ Result<void> PartitionState::replay(std::int64_t until) {
   if (read.error() != varve::Errc::corrupt || !alone || resume <= end_) return read;
   skip_to(std::min(resume, until));
   return {};
-}
-
-// A commit that finds its records aborted is the trace of a late marker between nodes of release 0.1.
-void PartitionState::report_conflict(const BatchView& batch) const {
-  const auto stored = view_stored(batch);
-  if (!stored) return;
-  const auto marker = parse_marker(stored->batch, stored->header);
-  if (!marker || !marker->commit) return;
-  Lock lock(mutex_);
-  const auto hidden = producers_.last_aborted(stored->header.producer);
-  lock.unlock();
-  if (!hidden) return;
-  context_.log(
-      LogLevel::error, "marker_conflict",
-      {{"folder", folder_},
-       {"producer_id", hidden->producer_id},
-       {"first_offset", hidden->first_offset},
-       {"end_offset", stored->header.base_offset},
-       {"remedy", "these aborted records may be committed ones; read them with read_uncommitted"}});
 }
 
 // If compaction has removed or rewritten batches, their producers are unknown.

@@ -140,7 +140,6 @@ class VARVE_EXPORT PartitionState {
   using Lock = std::unique_lock<std::mutex>;
 
   Result<void> rebuild_transactions(const Lock& no_image);
-  void report_conflict(const BatchView& batch) const;
 
   // These require the lock.
   Result<void> finish_check(std::optional<std::string_view> rule, Lock& lock) const;

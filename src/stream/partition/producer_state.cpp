@@ -27,13 +27,6 @@ Status late_batch_status(std::int64_t producer_id) {
                   producer_id)};
 }
 
-std::optional<AbortedTransaction> aborted_at(const ProducerState& state, std::int64_t producer_id,
-                                             std::int64_t offset) {
-  for (const AbortedTransaction& one : state.aborted(offset, offset + 1))
-    if (one.producer_id == producer_id) return one;
-  return std::nullopt;
-}
-
 }  // namespace
 
 ProducerState::Verdict ProducerState::check(const BatchHeader& batch,
@@ -234,15 +227,8 @@ std::vector<AbortedTransaction> ProducerState::aborted(std::int64_t begin, std::
 }
 
 bool ProducerState::is_aborted(std::int64_t producer_id, std::int64_t offset) const {
-  return aborted_at(*this, producer_id, offset).has_value();
-}
-
-std::optional<AbortedTransaction> ProducerState::last_aborted(ProducerId producer) const {
-  const auto found = producers_.find(producer.id);
-  if (found == producers_.end()) return std::nullopt;
-  const Entry& entry = found->second;
-  if (entry.epoch != producer.epoch || entry.batches.empty()) return std::nullopt;
-  return aborted_at(*this, producer.id, entry.batches.back().base_offset);
+  return std::ranges::count(aborted(offset, offset + 1), producer_id,
+                            &AbortedTransaction::producer_id) != 0;
 }
 
 std::optional<ProducerDescription> ProducerState::describe(std::int64_t producer_id) const {

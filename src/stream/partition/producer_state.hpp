@@ -82,8 +82,6 @@ class VARVE_EXPORT ProducerState {
   // The aborted transactions that overlap [begin, end).
   std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;
   bool is_aborted(std::int64_t producer_id, std::int64_t offset) const;
-  // The transaction of the producer's last batch in that epoch, if it was aborted.
-  std::optional<AbortedTransaction> last_aborted(ProducerId producer) const;
   std::size_t aborted_count() const { return aborted_.size(); }
   // Whether the coordinator of a cluster has ended a transaction of a known producer.
   bool has_coordinator_epochs() const;

@@ -14,8 +14,8 @@ constexpr std::chrono::seconds selection_review_interval{2};
 
 std::int32_t ReplicaSelector::follower_for(const FetchPartition& wanted,
                                            const PartitionView& view) {
-  if (!context_.options.fetch_from_followers || !context_.supports(Feature::follower_fetches) ||
-      wanted.offset < view.local_start || wanted.offset > view.high_watermark)
+  if (!context_.options.fetch_from_followers || wanted.offset < view.local_start ||
+      wanted.offset > view.high_watermark)
     return -1;
   const ClusterViewPtr cluster = catalog_.cluster();
   const auto partition = find(wanted.from);

@@ -109,7 +109,6 @@ class ReplicatedPartition final : public Partition {
   // Writes (replicated_partition_append.cpp).
   Status check_leadership(std::int32_t leader_epoch) const;
   void enqueue(QueuedAppend request);
-  void enqueue_confirmed(const MarkerRequest& request, QueuedAppend marker);
   void refuse(QueuedAppend& request, Status status);
   void refuse_all(const Status& status);
   Status admit_on_quorum(std::size_t size) const;

@@ -72,28 +72,7 @@ void ReplicatedPartition::write_marker(const MarkerRequest& request, Done<Status
     QueuedAppend queued{make_stored_marker(request.producer, marker.commit, self.context().now_ms(),
                                            marker.coordinator_epoch),
                         reply, marker};
-    if (request.leader_epoch < 0 && self.ports().confirm_marker)
-      return self.enqueue_confirmed(request, std::move(queued));
     self.enqueue(std::move(queued));
-  });
-}
-
-// A marker without a ticket may be a late one for an earlier transaction. The coordinator's reply is
-// about the open transaction only if that stays open meanwhile.
-void ReplicatedPartition::enqueue_confirmed(const MarkerRequest& request, QueuedAppend marker) {
-  const auto seen =
-      state().producers().describe(request.producer.id).value_or(ProducerDescription());
-  marker.only_if = seen;
-  if (seen.transaction_first_offset < 0 || seen.producer != request.producer)
-    return enqueue(std::move(marker));
-  ports().confirm_marker(request, [owner = shared(), marker = std::move(marker)](bool confirmed) {
-    post(owner, [marker, confirmed](Self& self) {
-      if (Status status = self.check_leadership(-1); !status.ok())
-        return marker.done({std::move(status)});
-      if (confirmed) return self.enqueue(marker);
-      marker.done(
-          {{Errc::concurrent_transactions, "the coordinator has not confirmed the marker"}});
-    });
   });
 }
 

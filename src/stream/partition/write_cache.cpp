@@ -56,7 +56,7 @@ Result<void> WriteCache::before_open(const std::optional<FlushLimits>& limits) {
   const auto stored = cache_marks.read(*context_.volume, folder_);
   if (!stored && !detail::is_missing(stored.error())) return stored.error();
   const CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
-  is_enabled_ = limits && context_.supports(Feature::write_caching);
+  is_enabled_ = limits.has_value();
   may_be_marked_ = mark.state != CacheMark::synced;
   if (may_be_marked_ && (mark.state == CacheMark::lost || mark.state != caching_state()))
     is_lost_ = true;

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "stream/base/features.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/share/queue_topics.hpp"
 
@@ -90,7 +89,6 @@ struct GroupSetting {
   bool (*set)(GroupSettings&, std::string_view);  // false if the value is invalid
   std::string_view help;
   Millis GroupLimits::*broker_default = nullptr;  // in place of `default_value`
-  bool needs_retries = false;                     // Feature::share_retries
   bool is_inert = false;
 };
 
@@ -100,24 +98,21 @@ constexpr GroupSetting inert_group_number(std::string_view name, const char* def
     GroupSettings unused;
     return set_group_number<&GroupSettings::locks_max, 0, INT32_MAX>(unused, value);
   };
-  return {
-      name,  default_value, ConfigType::int32, check, "A number from 0. It has no effect.", nullptr,
-      false, true};
+  return {name,    default_value, ConfigType::int32, check, "A number from 0. It has no effect.",
+          nullptr, true};
 }
 
 constexpr GroupSetting inert_group_flag(std::string_view name) {
   const auto check = [](GroupSettings&, std::string_view value) {
     return value == "true" || value == "false";
   };
-  return {
-      name,  "true", ConfigType::boolean, check, "Either true or false. It has no effect.", nullptr,
-      false, true};
+  return {name,    "true", ConfigType::boolean, check, "Either true or false. It has no effect.",
+          nullptr, true};
 }
 
 constexpr GroupSetting inert_group_text(std::string_view name) {
   const auto check = [](GroupSettings&, std::string_view) { return true; };
-  return {name,  "",  ConfigType::string, check, "Up to 249 bytes. It has no effect.", nullptr,
-          false, true};
+  return {name, "", ConfigType::string, check, "Up to 249 bytes. It has no effect.", nullptr, true};
 }
 
 constexpr GroupSetting known_group_settings[] = {
@@ -132,11 +127,9 @@ constexpr GroupSetting known_group_settings[] = {
      &GroupLimits::consumer_session_timeout},
     {"errors.deadletterqueue.copy.record.enable", "true", ConfigType::boolean,
      set_group_flag<&GroupSettings::copies_dead_letters>,
-     "Whether a dead letter has the record's key, value and headers: true or false.", nullptr,
-     true},
+     "Whether a dead letter has the record's key, value and headers: true or false."},
     {dead_letter_setting, "", ConfigType::string, set_dead_letter_topic,
-     "The topic for records that are rejected or delivered too often; empty for none.", nullptr,
-     true},
+     "The topic for records that are rejected or delivered too often; empty for none."},
     inert_group_number("share.assignment.interval.ms", "1000"),
     inert_group_flag("share.assignor.offload.enable"),
     {"share.auto.offset.reset", "latest", ConfigType::string, set_group_start,
@@ -160,9 +153,9 @@ constexpr GroupSetting known_group_settings[] = {
      "The time to acknowledge a record, from 10 to 3600000."},
     {"share.redelivery.backoff.max.ms", "900000", ConfigType::int32,
      set_group_delay<&GroupSettings::backoff_max>,
-     "The delay at which the back-off stops doubling, from 0 to 604800000.", nullptr, true},
+     "The delay at which the back-off stops doubling, from 0 to 604800000."},
     {backoff_setting, "0", ConfigType::int32, set_group_delay<&GroupSettings::backoff>,
-     "The delay before a record's second delivery, from 0 to 604800000.", nullptr, true},
+     "The delay before a record's second delivery, from 0 to 604800000."},
     {"share.renew.acknowledge.enable", "true", ConfigType::boolean,
      set_group_flag<&GroupSettings::may_renew>, "Whether members may renew locks: true or false."},
     {retention_hold_setting, "false", ConfigType::boolean,
@@ -199,9 +192,7 @@ std::optional<std::string> stored_group_setting(const Catalog& catalog, const Gr
 }
 
 // Nullopt where a queue has Kafka's default.
-std::optional<std::string> queue_default(const Catalog& catalog, const GroupSetting& setting,
-                                         const std::string& queue) {
-  if (setting.needs_retries && !catalog.supports(Feature::share_retries)) return std::nullopt;
+std::optional<std::string> queue_default(const GroupSetting& setting, const std::string& queue) {
   if (setting.name == backoff_setting) return "1000";
   if (setting.name == dead_letter_setting) return default_dead_letter_topic(queue);
   if (setting.name == retention_hold_setting) return "true";
@@ -230,9 +221,6 @@ Status plan_group_config(const Catalog& catalog, const AlterConfigRequest& reque
     if (value && (value->size() > value_bytes_max || !setting.set(result, *value)))
       return {Errc::invalid_config, fmt::format("{} is invalid. {}", setting.name, setting.help)};
     if (!changes) continue;
-    if (value && setting.needs_retries && !catalog.supports(Feature::share_retries))
-      return {Errc::invalid_config,
-              fmt::format("{} needs release 0.3 on every node", setting.name)};
     writes.push_back({group_setting_key(setting, request.topic)});
     if (value) writes.back().value = WireWriter::versioned().string(*value).take();
   }
@@ -256,7 +244,7 @@ std::optional<std::string> missing_dead_letter_topic(const Catalog& catalog,
 std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const std::string& queue) {
   std::vector<ConfigChange> changes;
   for (const GroupSetting& setting : known_group_settings) {
-    const auto value = queue_default(catalog, setting, queue);
+    const auto value = queue_default(setting, queue);
     // The hold is not stored, because not every node would delete it with the queue.
     if (value && setting.name != retention_hold_setting &&
         !stored_group_setting(catalog, setting, queue))
@@ -279,7 +267,7 @@ GroupSettings group_settings(const Catalog& catalog, const std::string& group,
   for (const GroupSetting& setting : known_group_settings) {
     if (setting.is_inert) continue;
     auto value = stored_group_setting(catalog, setting, group);
-    if (!value && has_queue_defaults) value = queue_default(catalog, setting, group);
+    if (!value && has_queue_defaults) value = queue_default(setting, group);
     if (value) setting.set(defaults, *value);
   }
   return defaults;
@@ -318,7 +306,7 @@ std::vector<ConfigEntry> describe_group_config(const Catalog& catalog, const std
         setting.default_value != nullptr
             ? setting.default_value
             : std::to_string((catalog.options().groups.*setting.broker_default).count());
-    if (has_queue_defaults) fallback = queue_default(catalog, setting, group).value_or(fallback);
+    if (has_queue_defaults) fallback = queue_default(setting, group).value_or(fallback);
     entries.push_back({std::string(setting.name), value.value_or(fallback),
                        value ? group_config_source : ConfigSource::built_in, fallback, setting.type,
                        false, setting.help});

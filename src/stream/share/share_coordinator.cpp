@@ -104,7 +104,6 @@ void ShareCoordinator::set_rules(Iterator entry, ShareRetryRules rules) {
 
 void ShareCoordinator::report(Findings& all) const {
   if (table_.refusal() != Errc::none) return;
-  const bool has_budget = context_.supports(Feature::share_backlogs);
   std::vector<std::string> names;
   {
     const std::lock_guard lock(mutex_);
@@ -116,8 +115,7 @@ void ShareCoordinator::report(Findings& all) const {
     const std::lock_guard lock(mutex_);
     const auto entry = entries_.find(name);
     if (entry == entries_.end()) continue;
-    const std::int64_t most =
-        has_budget ? waiting_max(*entry, rules) : entry->second.group.locks_max();
+    const std::int64_t most = waiting_max(*entry, rules);
     std::vector<ShareProgress> full = entry->second.group.progress();
     std::erase_if(full, [most](const ShareProgress& one) {
       return !one.jobs || one.jobs->delayed + one.jobs->dead < most;
@@ -127,7 +125,6 @@ void ShareCoordinator::report(Findings& all) const {
     const ShareJobs jobs = full.front().jobs.value_or(ShareJobs());
     const char* limit = "the group's share.partition.max.waiting.records";
     if (jobs.delayed + jobs.dead < rules.waiting_max) limit = "groups.memory_bytes";
-    if (!has_budget) limit = "the group's share.partition.max.record.locks, or finish the upgrade";
     all.emplace_back(
         queue_full,
         fmt::format("the share group '{}' delivers no new jobs in {} of its partitions: partition "
@@ -170,8 +167,6 @@ Status ShareCoordinator::check(const std::string& group, bool must_be_empty) con
 Status ShareCoordinator::create(const std::string& group) {
   constexpr std::size_t group_bytes_max = 4096;
   if (const Errc error = table_.refusal(); error != Errc::none) return {error};
-  if (!context_.supports(Feature::share_groups))
-    return {Errc::coordinator_not_available, "share groups need release 0.2 on every node"};
   if (group.empty() || group.size() > group_bytes_max)
     return {Errc::invalid_group_id, "a group's name has 1 to 4096 bytes"};
   bool is_taken = ports_.is_taken(group);
@@ -251,8 +246,6 @@ ShareGroupDescription ShareCoordinator::handle(const DescribeShareGroup& request
   const ShareGroup& group = entries_.at(request.group).group;
   ShareGroupDescription description = group.members().describe();
   description.progress = group.progress();
-  if (!context_.supports(Feature::share_backlogs))
-    for (ShareProgress& one : description.progress) one.jobs.reset();
   return description;
 }
 

@@ -34,10 +34,6 @@ std::vector<ShareProgress> ShareGroup::progress() const {
   return all;
 }
 
-std::optional<std::int64_t> ShareGroup::waiting_max() const {
-  return context_.supports(Feature::share_backlogs) ? std::optional(waiting_max_) : std::nullopt;
-}
-
 std::int64_t ShareGroup::most_waiting() const {
   std::int64_t most = 0;
   for (const auto& [id, partition] : partitions_) most = std::max(most, partition.waiting());
@@ -106,7 +102,7 @@ ShareRetry ShareGroup::retry_in(const ShareId& id) const {
 SharePosition ShareGroup::position(const ShareId& id, std::int64_t locks_max) const {
   const auto found = partitions_.find(id);
   return found == partitions_.end() ? SharePosition{id}
-                                    : found->second.position(id, locks_max, waiting_max());
+                                    : found->second.position(id, locks_max, waiting_max_);
 }
 
 LocateShares::Reply ShareGroup::positions(const LocateShares& request) const {
@@ -145,7 +141,7 @@ AcquireShares::Reply ShareGroup::acquire(const AcquireShares& request, bool stor
   ShareLock lock{request.session.member, request.session.id, Clock::now() + request.lock_duration,
                  request.deliveries_max, stores_lock ? request.lock_duration : Millis(0)};
   ShareDemand demand{request, std::make_shared<ShareLock>(std::move(lock)), request.records_max};
-  demand.waiting_max = waiting_max();
+  demand.waiting_max = waiting_max_;
   AcquireShares::Reply reply;
   for (const ShareOffer& offer : request.offers) {
     std::vector<ShareRange>& acquired = reply.items.emplace_back();
@@ -293,8 +289,7 @@ std::vector<ShareId> ShareGroup::publish(const std::string& name, Deferred& afte
 std::optional<StoredShares> ShareGroup::begin_save(const ShareId& id, std::int64_t& last_pages_id) {
   const auto found = partitions_.find(id);
   if (found == partitions_.end()) return std::nullopt;
-  StoredShares stored =
-      found->second.begin_save(context_.supports(Feature::share_backlogs), last_pages_id);
+  StoredShares stored = found->second.begin_save(last_pages_id);
   stored.head.topic = topics_.at(id.topic);
   return stored;
 }

@@ -25,7 +25,6 @@ class ShareGroup {
   std::vector<ShareProgress> progress() const;
   std::uint64_t runs_memory_bytes() const { return runs_bytes_; }  // as of publish()
   std::int64_t most_waiting() const;                               // in one partition
-  std::int64_t locks_max() const { return locks_max_; }            // as of the last locate()
   bool is_unused() const;  // it has no member, and has started in no partition
 
   // Adds the topic's partitions below `count` that are missing.
@@ -66,7 +65,6 @@ class ShareGroup {
   using Waiters = std::map<std::uint64_t, Waiter>;  // by session
 
   SharePartition* touch(const ShareId& id);
-  std::optional<std::int64_t> waiting_max() const;
   void count_memory(const ShareId& id, std::uint64_t size);
   ShareRetry retry_in(const ShareId& id) const;
   SharePosition position(const ShareId& id, std::int64_t locks_max) const;

@@ -44,16 +44,14 @@ Millis ShareRetry::delay_after(int deliveries) const {
   return std::max(first, std::min(doubled, backoff_max));
 }
 
-std::int64_t SharePartition::room_for_new(std::int64_t locks_max,
-                                          std::optional<std::int64_t> waiting_max) const {
+std::int64_t SharePartition::room_for_new(std::int64_t locks_max, std::int64_t waiting_max) const {
   const std::int64_t room =
       locks_max - runs_.count(ShareState::running) - runs_.count(ShareState::ready);
-  if (!waiting_max) return room - waiting();
-  return waiting() < *waiting_max ? room : 0;
+  return waiting() < waiting_max ? room : 0;
 }
 
 SharePosition SharePartition::position(const ShareId& id, std::int64_t locks_max,
-                                       std::optional<std::int64_t> waiting_max) const {
+                                       std::int64_t waiting_max) const {
   const auto ready = runs_.first(ShareState::ready);
   if (ready && runs_.count(ShareState::running) < locks_max) return {id, ready->begin, history_};
   return {id, room_for_new(locks_max, waiting_max) > 0 ? end_ : SharePosition::full, history_};
@@ -342,17 +340,15 @@ void SharePartition::load_locks(const StoredLocks& locks, Clock::time_point now)
   }
 }
 
-StoredShares SharePartition::begin_save(bool may_page, std::int64_t& last_pages_id) {
+StoredShares SharePartition::begin_save(std::int64_t& last_pages_id) {
   StoredShares stored{.head = {.end = end_}, .locks = stored_locks()};
-  const bool begins_pages = !pages_id_ && may_page && runs_.has_pages();
+  const bool begins_pages = !pages_id_ && runs_.has_pages();
   if (begins_pages) pages_id_ = ++last_pages_id;
   if (pages_id_) {
     stored.pages = runs_.begin_save(begins_pages);
     stored.pages_id = pages_id_;
     if (!runs_.has_pages()) pages_id_.reset();
   } else {
-    for (const auto& [base, runs] : runs_.pages())
-      stored.head.runs.insert(stored.head.runs.end(), runs.begin(), runs.end());
     runs_.forget_changes();
   }
   stored.head.pages_id = pages_id_;

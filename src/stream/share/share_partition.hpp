@@ -33,19 +33,18 @@ struct ShareDemand {
   std::shared_ptr<const ShareLock> lock{};
   std::int64_t records_left = 0;
   ShareRetry retry{};
-  std::optional<std::int64_t> waiting_max{};  // see SharePartition
+  std::int64_t waiting_max = ShareRetryRules::waiting_limit;  // see SharePartition
 };
 
 // Records from `end_` on have never been delivered. One below it is finished unless it is in a run.
-// Delayed records and dead letters wait. At `waiting_max` of them no new record is delivered; without
-// that budget they count as locks. It does no I/O and has no mutex.
+// Delayed records and dead letters wait. At `waiting_max` of them no new record is delivered.
+// It does no I/O and has no mutex.
 class VARVE_EXPORT SharePartition {
  public:
   SharePartition(Counters& counters, std::int64_t start, std::uint64_t history)
       : counters_(&counters), end_(start), history_(history) {}
 
-  SharePosition position(const ShareId& id, std::int64_t locks_max,
-                         std::optional<std::int64_t> waiting_max = {}) const;
+  SharePosition position(const ShareId& id, std::int64_t locks_max, std::int64_t waiting_max) const;
   ShareProgress progress() const;
   std::int64_t waiting() const {
     return runs_.count(ShareState::delayed) + runs_.count(ShareState::dead);
@@ -77,15 +76,15 @@ class VARVE_EXPORT SharePartition {
   // Since the last call: records skipped at their delivery limit, and dead letters without a copy.
   std::vector<ShareRange> take_discarded() { return std::exchange(discarded_, {}); }
 
-  // What to store, without the topic's name and the claims. Unless `may_page` or it has stored
-  // pages, all runs are in the head. New pages take the id after `last_pages_id`.
-  StoredShares begin_save(bool may_page, std::int64_t& last_pages_id);
+  // What to store, without the topic's name and the claims.
+  // New pages take the id after `last_pages_id`.
+  StoredShares begin_save(std::int64_t& last_pages_id);
   void end_save() { runs_.end_save(); }  // see ShareRuns
   // Locks begin again, because their holders could not renew them without a coordinator.
   void load(StoredShares stored, const ShareRetry& retry);
 
  private:
-  std::int64_t room_for_new(std::int64_t locks_max, std::optional<std::int64_t> waiting_max) const;
+  std::int64_t room_for_new(std::int64_t locks_max, std::int64_t waiting_max) const;
   StoredLocks stored_locks() const;
   void load_locks(const StoredLocks& locks, Clock::time_point now);
   void put(const ShareRun& run);

@@ -338,7 +338,6 @@ void ShareSession::acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors
   }
   AcknowledgeShares request{ref_, std::move(items), now.may_renew ? now.lock_duration : Millis(0),
                             closed_};
-  // Neither rules nor delays exist before every node has Feature::share_retries.
   if (!has_retries) return service_.send(std::move(request), std::move(done));
   service_.send(
       AcknowledgeSharesV2{std::move(request), std::move(rules)},

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "stream/tiering/legacy/history_match.hpp"
+#include "stream/tiering/history_match.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"

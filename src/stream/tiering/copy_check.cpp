@@ -4,8 +4,8 @@
 
 #include "stream/tiering/continuation.hpp"
 #include "stream/tiering/head_listing.hpp"
-#include "stream/tiering/legacy/undone_deletion.hpp"
 #include "stream/tiering/log_comparison.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {

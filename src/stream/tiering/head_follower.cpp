@@ -38,7 +38,7 @@ Result<void> HeadFollower::set_aside_missing(Partition& partition, const Partiti
                                              const ArchiveHead& head) {
   const Offset begin = std::max({as_offset(view.local_start), head.start, set_aside_below_});
   if (begin >= head.end) return {};
-  VARVE_TRY_ASSIGN(const tier::Archive listed, uploader_.list(uploader_.folder()));
+  VARVE_TRY_ASSIGN(const tier::Archive listed, uploader_.list());
   VARVE_TRY_ASSIGN(
       const OffsetRange missing,
       uploader_.find_missing(partition, {begin, head.end}, select_head(listed, head, begin).known));

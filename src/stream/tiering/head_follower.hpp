@@ -6,17 +6,18 @@
 #include <optional>
 
 #include "stream/tiering/archive_head.hpp"
-#include "stream/tiering/archive_roles.hpp"
+#include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {
 
 // It may have older records than its leader, which the leader cannot upload again. So it looks in the
 // archive for those that it had when it began to follow, and sets aside the ones that are missing.
-class HeadFollower final : public ArchiveFollower {
+class HeadFollower {
  public:
   explicit HeadFollower(Uploader& uploader) : uploader_(uploader) {}
 
-  Result<void> follow(Partition& partition, const PartitionView& view) override;
+  // Lets local retention have the records that are archived. The rules of HeadLeader apply.
+  Result<void> follow(Partition& partition, const PartitionView& view);
 
  private:
   Result<void> set_aside_missing(Partition& partition, const PartitionView& view,

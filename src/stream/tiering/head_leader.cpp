@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "stream/tiering/legacy/first_head.hpp"
+#include "stream/tiering/first_head.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -105,7 +105,7 @@ Result<tier::Archive> HeadLeader::begin_refill(Partition& partition, const Parti
   return forked;
 }
 
-Result<ArchiveLeader::Outcome> HeadLeader::upload(Partition& partition, tier::Archive& archive) {
+Result<HeadLeader::Outcome> HeadLeader::upload(Partition& partition, tier::Archive& archive) {
   const Offset deleted = uploader_.deleted();
   const PartitionView view = partition.view();
   if (!view.log) return varve::Errc::closed;
@@ -124,10 +124,9 @@ Result<ArchiveLeader::Outcome> HeadLeader::upload(Partition& partition, tier::Ar
     ArchiveHead intent = term_.head;
     intent.announced = std::max(intent.announced, due.end);
     if (!term_.refill) VARVE_TRY(commit(partition, view, intent));
-    const auto pushed = uploader_.push(partition, view, archive, {archive.offsets().end, due.end},
-                                       [&](const auto& object, const auto&) {
-                                         return advance(partition, view, object.offsets.end);
-                                       });
+    const auto pushed = uploader_.push(
+        partition, view, archive, {archive.offsets().end, due.end},
+        [&](const auto& object) { return advance(partition, view, object.offsets.end); });
     if (!pushed && !is_outage(pushed.error()) && uploader_.deleted() != deleted)
       return Outcome::more;  // DeleteRecords came
     if (!pushed) return pushed.error();

@@ -5,18 +5,29 @@
 #include <memory>
 #include <optional>
 
-#include "stream/tiering/archive_roles.hpp"
 #include "stream/tiering/head_listing.hpp"
+#include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {
 
-class HeadLeader final : public ArchiveLeader {
+// One thread at a time. Members with a Result block. They return varve::Errc::closed if the replica
+// has changed its role or its log.
+class HeadLeader {
  public:
   explicit HeadLeader(Uploader& uploader) : uploader_(uploader) {}
 
+  // Returns a history that has only this log's records. `view` is from before the listing.
   Result<tier::Archive> take_over(Partition& partition, const PartitionView& view,
-                                  const tier::Archive& listed) override;
-  Result<Outcome> upload(Partition& partition, tier::Archive& archive) override;
+                                  const tier::Archive& listed);
+
+  enum class Outcome : std::uint8_t {
+    done,
+    more,    // further segments are due
+    relist,  // call take_over() with a new listing first
+  };
+  // Deletes what the partition has deleted, uploads a few segments, and lets local retention have
+  // them. `archive` is the result of the last take_over().
+  Result<Outcome> upload(Partition& partition, tier::Archive& archive);
 
   // Commits a head that only the pins have, so that new replicas get it. Needs no store.
   Result<void> hand_on(Partition& partition, const PartitionView& view);

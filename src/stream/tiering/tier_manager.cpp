@@ -223,8 +223,7 @@ class TierManager final : public Tiering {
       life_.post([this] {
         if (context_.stop.stop_requested()) return;
         const Millis period = SignOfLife::period_for(context_.broker.options.tier.interval);
-        if (!context_.owns_store || !context_.broker.supports(Feature::signs_of_life))
-          return schedule_life(period / 10);
+        if (!context_.owns_store) return schedule_life(period / 10);
         const Clock::time_point next = Clock::now() + period;
         (void)detail::guarded([&] { show_life(next); });
         schedule_life(std::max(std::chrono::floor<Millis>(next - Clock::now()), Millis(0)));

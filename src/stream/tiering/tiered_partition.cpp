@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
+#include "stream/tiering/first_head.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -100,11 +101,6 @@ void TieredPartition::detach() {
   const std::lock_guard lock(mutex_);
   listing.swap(listing_);
   known.swap(known_);
-}
-
-bool TieredPartition::uses_heads(const Partition& partition) const {
-  return !is_replica_ ||
-         (context_.broker.supports(Feature::archive_heads) && partition.has_notes());
 }
 
 std::optional<TieredPartition::Listing> TieredPartition::listed() const {
@@ -229,11 +225,9 @@ void TieredPartition::drop_own_listing() {
 // The head is read first, so that the listing has all of its objects.
 Result<KnownArchive> TieredPartition::list_for_reading(Partition& partition,
                                                        const PartitionView& view) const {
-  std::optional<StoredHead> stored;
-  if (uses_heads(partition)) {
-    VARVE_TRY_ASSIGN(stored, read_head(partition, view, uploader_.deleted(), stop_.get_token()));
-  }
-  VARVE_TRY_ASSIGN(const tier::Archive listed, uploader_.list(folder_));
+  VARVE_TRY_ASSIGN(const auto stored,
+                   read_head(partition, view, uploader_.deleted(), stop_.get_token()));
+  VARVE_TRY_ASSIGN(const tier::Archive listed, uploader_.list());
   if (!stored) {
     VARVE_TRY_ASSIGN(const Comparison found,
                      compare_with_archive(uploader_, partition, view, listed, MatchDepth::read));
@@ -391,24 +385,21 @@ Result<void> TieredPartition::take_turn(bool& more) {
   const auto partition = partition_.lock();
   const PartitionView view = partition ? partition->replica_view() : PartitionView();
   if (!view.log || !view.archive) return {};
-  const bool heads = uses_heads(*partition);
   const bool leads = view.status.ok();
   if (!leads || !context_.owns_store) {
     drop_own_listing();
     if (!leads) head_leader_.resign();
     if (!context_.owns_store)
-      return leads && heads ? head_leader_.hand_on(*partition, view) : Result<void>();
-    return heads ? head_follower_.follow(*partition, view)
-                 : comparing_follower_.follow(*partition, view);
+      return leads ? head_leader_.hand_on(*partition, view) : Result<void>();
+    return head_follower_.follow(*partition, view);
   }
-  ArchiveLeader& leader = heads ? static_cast<ArchiveLeader&>(head_leader_) : comparing_leader_;
-  VARVE_TRY_ASSIGN(tier::Archive archive, led_archive(leader, *partition, view));
-  const auto outcome = leader.upload(*partition, archive);
-  if (outcome && *outcome == ArchiveLeader::Outcome::relist) {
+  VARVE_TRY_ASSIGN(tier::Archive archive, led_archive(*partition, view));
+  const auto outcome = head_leader_.upload(*partition, archive);
+  if (outcome && *outcome == HeadLeader::Outcome::relist) {
     drop_listing();
     return {};
   }
-  more = outcome && *outcome == ArchiveLeader::Outcome::more;
+  more = outcome && *outcome == HeadLeader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
   auto expired = expire(*partition, view, archive);
@@ -416,15 +407,15 @@ Result<void> TieredPartition::take_turn(bool& more) {
   return outcome ? expired : outcome.error();
 }
 
-Result<tier::Archive> TieredPartition::led_archive(ArchiveLeader& leader, Partition& partition,
+Result<tier::Archive> TieredPartition::led_archive(Partition& partition,
                                                    const PartitionView& view) {
   if (const auto known = listed(); known && !known->local_start) {
     // The metric must notice when an operator has pruned them.
     if (Clock::now() < relist_at_ || known->archive.abandoned_bytes() == 0) return known->archive;
   }
   const std::uint64_t drops = listings_dropped_;
-  VARVE_TRY_ASSIGN(const tier::Archive newest, uploader_.list(folder_));
-  auto archive = leader.take_over(partition, view, newest);
+  VARVE_TRY_ASSIGN(const tier::Archive newest, uploader_.list());
+  auto archive = head_leader_.take_over(partition, view, newest);
   if (!archive) {
     // It may have committed another history than that of the last listing.
     drop_own_listing();

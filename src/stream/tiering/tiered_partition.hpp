@@ -11,8 +11,6 @@
 #include "stream/partition/tiering.hpp"
 #include "stream/tiering/head_follower.hpp"
 #include "stream/tiering/head_leader.hpp"
-#include "stream/tiering/legacy/comparing_follower.hpp"
-#include "stream/tiering/legacy/comparing_leader.hpp"
 #include "stream/tiering/overdue_retention.hpp"
 #include "stream/tiering/tier_context.hpp"
 #include "stream/tiering/uploader.hpp"
@@ -74,7 +72,6 @@ class TieredPartition final : public PartitionArchive,
 
   Result<void> load_start(const Log& log, const ArchiveLink& link);
   std::int64_t free_archived(Log& log, Offset archived, std::int64_t wanted);
-  bool uses_heads(const Partition& partition) const;
 
   std::optional<Listing> listed() const;
   void drop_own_listing();  // the leader's, but not a reader's
@@ -87,8 +84,7 @@ class TieredPartition final : public PartitionArchive,
                                Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const;
 
   Result<void> take_turn(bool& more);
-  Result<tier::Archive> led_archive(ArchiveLeader& leader, Partition& partition,
-                                    const PartitionView& view);
+  Result<tier::Archive> led_archive(Partition& partition, const PartitionView& view);
   Result<void> expire(Partition& partition, const PartitionView& view,
                       const tier::Archive& archive);
 
@@ -111,8 +107,6 @@ class TieredPartition final : public PartitionArchive,
   // For the turn.
   HeadLeader head_leader_{uploader_};
   HeadFollower head_follower_{uploader_};
-  ComparingLeader comparing_leader_{uploader_};
-  ComparingFollower comparing_follower_{uploader_};
   Clock::time_point relist_at_{};
 
   mutable std::mutex mutex_;

@@ -71,10 +71,10 @@ Result<void> Uploader::release(Log& log, const ArchiveLink& link) {
   return {};
 }
 
-Result<tier::Archive> Uploader::list(const std::string& folder) const {
+Result<tier::Archive> Uploader::list() const {
   const std::shared_ptr<tier::Cache> cache = cache_.lock();
   if (!cache || stop_.stop_requested()) return varve::Errc::closed;
-  return open_archive(context_, folder, cache, stop_);
+  return open_archive(context_, folder_, cache, stop_);
 }
 
 Result<OffsetRange> Uploader::find_missing(const Partition& partition, OffsetRange offsets,
@@ -137,7 +137,7 @@ Result<void> Uploader::push(Partition& partition, const PartitionView& view, tie
                                              as_number(segment.offsets.end)))
       times_.add(segment, *oldest);
     (void)update_times(archive);  // the end of the turn tries again
-    return uploaded(segment, aborted);
+    return uploaded(segment);
   };
   VARVE_TRY(archive.push(log, options));
   return {};
@@ -152,7 +152,7 @@ Result<void> Uploader::expire(tier::Archive& archive, Offset start) {
 Result<void> Uploader::update_times(const tier::Archive& archive) {
   VARVE_TRY_ASSIGN(const auto keys, times_.expire(archive.offsets().begin));
   deleter_.add(keys);
-  return context_.broker.supports(Feature::time_ranges) ? times_.store_added() : Result<void>();
+  return times_.store_added();
 }
 
 }  // namespace varve::inline v0::stream

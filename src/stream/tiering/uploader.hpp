@@ -64,8 +64,8 @@ class Uploader {
   // Ends that limit once it has not been renewed for some seconds.
   void review_limit(Log& log);
 
-  // The newest history in that folder of the store.
-  Result<tier::Archive> list(const std::string& folder) const;
+  // The newest history in the store.
+  Result<tier::Archive> list() const;
 
   // The smallest range with all undeleted records of `offsets` that `known` lacks. If there are any,
   // it asks the controller whether they have just been deleted.
@@ -80,7 +80,7 @@ class Uploader {
 
   // Uploads the segments of `offsets`, which begin where the history is known to end. It also marks
   // the start of a new history.
-  using Uploaded = std::function<Result<void>(const tier::ArchivedSegment&, const AbortedList&)>;
+  using Uploaded = std::function<Result<void>(const tier::ArchivedSegment&)>;
   Result<void> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
                     OffsetRange offsets, const Uploaded& uploaded);
 

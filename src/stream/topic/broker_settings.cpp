@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "stream/base/features.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_settings.hpp"
@@ -52,8 +51,7 @@ ConfigEntry describe_rate(const DynamicSettings& settings, std::int32_t node,
           rate.help};
 }
 
-Result<KeyValue> encode_rate_change(const Catalog& catalog, std::int32_t node,
-                                    const ConfigChange& change) {
+Result<KeyValue> encode_rate_change(std::int32_t node, const ConfigChange& change) {
   if (std::ranges::count(rate_settings, change.name, &RateSetting::name) == 0) {
     return Error(
         Errc::invalid_config,
@@ -69,8 +67,6 @@ Result<KeyValue> encode_rate_change(const Catalog& catalog, std::int32_t node,
       rate < 0)
     return Error(Errc::invalid_config,
                  change.name + " must be set to a number of bytes per second");
-  if (!catalog.supports(Feature::kafka_settings))
-    return Error(Errc::unsupported_version, "upgrade all nodes before setting " + change.name);
   encoded.value = WireWriter::versioned().i64(rate).take();
   return encoded;
 }
@@ -169,7 +165,7 @@ void alter_broker_settings(Catalog& catalog, std::int32_t node, const AlterConfi
                            Done<Status> done) {
   std::vector<KeyValue> changes;
   for (const ConfigChange& change : request.changes) {
-    auto encoded = encode_rate_change(catalog, node, change);
+    auto encoded = encode_rate_change(node, change);
     if (!encoded) return done(to_status(encoded.error()));
     changes.push_back(*std::move(encoded));
   }

@@ -72,23 +72,8 @@ Result<TopicSettings> accept_config(TopicConfig& config, const TopicConfig& old,
   return settings;
 }
 
-Status refuse_write_caching(const TopicConfig& config) {
-  for (const char* name : {"write.caching", "flush.bytes"}) {
-    if (!config.contains(name)) continue;
-    return {Errc::invalid_config,
-            fmt::format("{} needs varve 0.3 on every node; finish the upgrade first", name)};
-  }
-  return {};
-}
-
 Status check_cluster_config(const TopicConfig& config, const TopicConfig* old,
-                            const BrokerOptions& broker, std::uint32_t replicas, bool upgraded) {
-  for (const auto& [name, value] : config) {
-    if (upgraded || !is_newer_setting(name, value)) continue;
-    return {Errc::invalid_config,
-            fmt::format("{}={:.100} needs varve 0.2 on every node; finish the upgrade first", name,
-                        value)};
-  }
+                            const BrokerOptions& broker, std::uint32_t replicas) {
   const auto settings = resolve_settings(config, broker, replicas);
   if (!settings) return to_status(settings.error());
   if (settings->min_insync <= replicas) return {};

@@ -32,12 +32,9 @@ VARVE_EXPORT Result<TopicSettings> accept_config(TopicConfig& config, const Topi
                                                  const BrokerOptions& broker,
                                                  std::uint32_t replicas = 1);
 
-// The further rules of a cluster, after accept_config(). `upgraded`: all nodes support
-// Feature::kafka_settings. `old` is null for a new topic. Errors: Errc::invalid_config.
+// The further rules of a cluster, after accept_config(). `old` is null for a new topic.
+// Errors: Errc::invalid_config.
 VARVE_EXPORT Status check_cluster_config(const TopicConfig& config, const TopicConfig* old,
-                                         const BrokerOptions& broker, std::uint32_t replicas,
-                                         bool upgraded);
-// For a cluster without Feature::write_caching: an error if `config` has one of its settings.
-VARVE_EXPORT Status refuse_write_caching(const TopicConfig& config);
+                                         const BrokerOptions& broker, std::uint32_t replicas);
 
 }  // namespace varve::inline v0::stream

@@ -406,18 +406,6 @@ Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& 
   return config;
 }
 
-bool is_newer_setting(std::string_view name, std::string_view value) {
-  constexpr std::string_view added[] = {
-      "compression.gzip.level",  "compression.lz4.level",
-      "compression.zstd.level",  "errors.deadletterqueue.group.enable",
-      "internal.segment.bytes",  "max.decompressed.message.bytes",
-      "remote.copy.lag.bytes",   "remote.copy.lag.ms",
-      "remote.log.copy.disable", "remote.log.delete.on.disable",
-      "retention.timestamp.type"};
-  return std::ranges::count(added, name) != 0 || value.size() > setting_bytes_max ||
-         (name == "retention.bytes" && parse_setting<std::int64_t>(value) < -1);
-}
-
 bool is_tiered(const TopicConfig& config) {
   const auto found = config.find("remote.storage.enable");
   return found != config.end() && found->second == "true";

@@ -50,9 +50,6 @@ VARVE_EXPORT Result<TopicConfig> apply_changes(TopicConfig config,
                                                const AlterConfigRequest& request,
                                                const BrokerOptions& broker);
 
-// Whether release 0.1 refuses this valid setting, so that it needs Feature::kafka_settings.
-bool is_newer_setting(std::string_view name, std::string_view value);
-
 // Whether a stored topic is tiered. Its own settings say so, whatever the defaults are.
 VARVE_EXPORT bool is_tiered(const TopicConfig& config);
 

@@ -38,8 +38,7 @@ Status TransactionCoordinator::admit_id(const InitProducer& request, Deferred& a
     if (!status.ok()) return status;
   }
   const IdBudget::Demand demand{id, memory_of(id, {}), true};
-  if (!budget_->fits(demand) && context_.supports(Feature::id_limits) && budget_->take_sweep())
-    evict(id, after);
+  if (!budget_->fits(demand) && budget_->take_sweep()) evict(id, after);
   return budget_->admit(demand, after);
 }
 

@@ -13,7 +13,7 @@ namespace varve::inline v0::stream {
 inline constexpr const char* restore_prefix = "restore/";
 
 // Says that the producers were fenced for that restore. Without a name, it is for one that a cluster
-// has noticed during its upgrade. The same entry in the cluster's metadata asks for that.
+// noticed at protocol level 1. The same entry in the cluster's stored metadata asks for that.
 inline KeyValue restore_entry(const std::string& name = {}) {
   return {restore_prefix + name, WireWriter::versioned().take()};
 }
@@ -29,12 +29,11 @@ struct Restore {
   }
 
   // Whether this node of a cluster has yet to hear that the coordinator has dealt with any restore.
-  // A new node may have joined a restored cluster. Release 0.1 cannot be asked.
+  // A new node may have joined a restored cluster.
   static bool is_undecided(const Context& context) {
     const DirectoryStamp& stamp = context.stamp;
-    const bool has_joined = stamp.is_new() && context.protocol_level > protocol_level_first;
     return !stamp.is_confirmed() &&
-           (stamp.was_copy() || has_joined || !context.options.restore_name.empty());
+           (stamp.was_copy() || stamp.is_new() || !context.options.restore_name.empty());
   }
 
   // There is one if the directory is a copy, or `table` lacks BrokerOptions::restore_name.

@@ -401,8 +401,6 @@ void TransactionCoordinator::handle(const EndTransaction& request, Done<Errc> do
 // Errc::none if the entry takes requests of version 2.
 Errc TransactionCoordinator::admit_epoch(Iterator entry) const {
   if (const Errc refused = table_.refusal(); refused != Errc::none) return refused;
-  // The client has heard of the feature from a node that learned of it sooner.
-  if (!context_.supports(Feature::transactions_v2)) return Errc::coordinator_load_in_progress;
   if (entry == entries_.end()) return Errc::invalid_producer_id_mapping;
   return entry->second.revoked ? Errc::producer_fenced : Errc::none;
 }

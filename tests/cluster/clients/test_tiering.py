@@ -1,7 +1,6 @@
 """A tiered topic in a cluster of `varve serve` processes, with a directory as the object store."""
 
 import os
-import shutil
 import tempfile
 import unittest
 from pathlib import Path
@@ -79,97 +78,6 @@ class Tiering(TieredCluster):
 
         topic_command(cluster, "delete", "history")
         wait_until(lambda: size_of(self.store) < 10_000, "the deletion of the objects")
-
-
-@unittest.skipUnless("RELEASED" in os.environ, "needs the command of the last release")
-class Upgrade(TieredCluster):
-    command = os.environ.get("RELEASED")
-
-    def upgrade(self, node):
-        node.stop()
-        node.command = None
-        self.cluster.start()
-        self.cluster.wait_healthy()
-
-    def lead(self, node):
-        ids = [self.cluster.id_of(one) for one in sorted(self.cluster.nodes,
-                                                         key=lambda other: other is not node)]
-        self.cluster.admin("partition", "reassign", "history", 0, "--to", ",".join(map(str, ids)))
-        wait_until(lambda: self.leader() is node, "the leader")
-
-    def has_new_keys(self):
-        return any(self.store.rglob("check_*")) or any(self.store.rglob("history_*"))
-
-    def check_all_leaders(self):
-        for node in self.cluster.nodes:
-            self.lead(node)
-            self.assertEqual(values_of(read_all(self.cluster.bootstrap, "history")), self.values)
-
-    def test_old_and_new_nodes_share_the_store(self):
-        nodes = self.cluster.nodes
-        create_topic(self.cluster.bootstrap, "history", 1, TIERED, replicas=3)
-        self.write()
-        for upgraded in nodes[:2]:
-            self.upgrade(upgraded)
-            for leader in (upgraded, nodes[2]):
-                self.lead(leader)
-                self.write()
-        wait_until(lambda: not any(map(self.has_first_segment, nodes)), "local deletion")
-        self.check_all_leaders()
-        self.assertFalse(self.has_new_keys())
-        self.upgrade(nodes[2])
-        wait_until(lambda: self.write() or self.has_new_keys(), "the first head")
-        self.check_all_leaders()
-        for node in nodes:
-            self.assertEqual(node.events("tier_history_forked") + node.events("tier_failed"), [])
-
-    def test_a_restored_cluster_forks_once_all_nodes_are_upgraded(self):
-        cluster = self.cluster
-        create_topic(cluster.bootstrap, "history", 1, TIERED, replicas=3)
-        self.write()
-        cluster.wait_healthy()
-        backed_up = list(self.values)
-        for node in cluster.nodes:
-            node.stop()
-            shutil.copytree(node.directory, node.root / "backup")
-        cluster.start()
-        self.write()
-        for node in cluster.nodes:
-            node.kill()
-            shutil.rmtree(node.directory)
-            (node.root / "backup").rename(node.directory)
-            node.command = None if node is not cluster.nodes[2] else self.command
-        cluster.start()
-        self.lead(cluster.nodes[0])
-        wait_until(lambda: cluster.nodes[0].events("tier_failed"), "the refusal to upload")
-        self.assertFalse(self.has_new_keys())
-        self.upgrade(cluster.nodes[2])
-        wait_until(lambda: any(self.store.rglob("fork_*")), "the fork")
-        self.values = backed_up + [b"new"]
-        self.assertEqual(send(make_producer(cluster.bootstrap), "history", [b"new"]), [])
-        self.write()
-        self.check_all_leaders()
-
-    def test_a_history_that_the_release_has_hidden_comes_back(self):
-        cluster = self.cluster
-
-        def restart(default):
-            for node in cluster.nodes:
-                node.stop()
-                node.settings["topics.defaults.remote.storage.enable"] = default
-            cluster.start()
-
-        config = {name: value for name, value in TIERED.items() if name != "remote.storage.enable"}
-        create_topic(cluster.bootstrap, "history", 1, config, replicas=3)
-        restart("true")
-        self.write()
-        wait_until(lambda: not any(map(self.has_first_segment, cluster.nodes)), "local deletion")
-        restart("false")
-        self.assertLess(len(read_all(cluster.bootstrap, "history")), len(self.values))
-        for node in cluster.nodes:
-            self.upgrade(node)
-        self.check_all_leaders()
-        self.write()
 
 
 if __name__ == "__main__":

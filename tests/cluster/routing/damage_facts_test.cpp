@@ -26,8 +26,7 @@ TEST_CASE("routing: a failed fetch carries its damaged offsets in the layout of 
   CHECK(released.done());
 }
 
-TEST_CASE("routing: the damaged offsets of an older node are read from its text",
-          "[cluster][routing]") {
+TEST_CASE("routing: damaged offsets are read from a text", "[cluster][routing]") {
   CHECK(legacy::damaged_offsets("partition 0 of 't': offsets [3, 17) are damaged on disk: why") ==
         OffsetRange{{3}, {17}});
   for (const char* text : {"", "the disk is full", ") are damaged", "[) are damaged",

@@ -21,10 +21,9 @@ class Network final : public ServiceCalls {
     std::int32_t epoch = 0;
   };
 
-  explicit Network(Millis retry_time = patience, std::uint32_t level = protocol_level_latest) {
+  explicit Network(Millis retry_time = patience) {
     for (std::int32_t id = 0; id < 3; ++id) {
       const auto& node = nodes_.emplace_back(std::make_shared<Node>(*this, id, retry_time));
-      node->host.context.protocol_level = level;
       node->host.context.options.logger = events_.emplace_back(std::make_shared<EventNames>());
       founders_.push_back(node->host.node->address());
       services_.push_back(cluster::make_routing_service(node, node->peers));
@@ -69,7 +68,6 @@ class Network final : public ServiceCalls {
 
   Rig store;
   std::array<std::atomic<std::int32_t>, 3> leaders{0, 1, 2};  // by partition
-  std::atomic<std::int32_t> outdated{-1};  // the node that refuses what release 0.1 does not have
   std::atomic<bool> stores_markers{true};
   std::atomic<bool> knows_topics{true};  // the coordinators do
   std::atomic<std::uint64_t> metadata_position{1};
@@ -203,8 +201,6 @@ inline std::int32_t Network::coordinator_node() {
 
 inline void Network::deliver(std::int32_t to, const Buffer& request,
                              const std::function<void(Result<Buffer>)>& done) {
-  if (to == outdated && (request.at(1) != std::byte{1} || request.at(2) > std::byte{25}))
-    return done(cluster::routing::encode_refusal({Errc::invalid_request}));
   std::unique_lock lock(mutex_);
   const Fate fate =
       filter_ ? filter_(to, cluster::routing::decode_call(request).value()) : Fate::delivered;

@@ -225,63 +225,40 @@ Errc commit_on_two_nodes(Network& network) {
   return network.ask(EndTransaction{transaction, true});
 }
 
-TEST_CASE("routing: upgraded nodes use tickets before all nodes have them", "[cluster][routing]") {
-  Network network(patience, protocol_level_first);
+TEST_CASE("routing: a marker that arrives twice is stored once", "[cluster][routing]") {
+  Network network;
   network.filter(for_calls<MarkerRequest>(Fate::twice));
   CHECK(commit_on_two_nodes(network) == Errc::none);
   CHECK(network.markers().size() == 2);
 }
 
-TEST_CASE("routing: a node of release 0.1 gets calls without tickets", "[cluster][routing]") {
-  Network network(patience, protocol_level_first);
-  CHECK(send_routed(network, "a").get().status.ok());
-  network.outdated = 1;  // while node 0 holds a ticket from it
-  CHECK(send_routed(network, "b").get().status.ok());
-  CHECK(commit_on_two_nodes(network) == Errc::none);
-  CHECK(network.markers().size() == 2);
-
-  // The sender learns of the upgrade last for partition 1, and first for partition 2.
-  network.outdated = -1;
-  network.context(1).protocol_level = protocol_level_latest;
-  CHECK(send_routed(network, "c").get().status.ok());
-  network.context(0).protocol_level = protocol_level_latest;
-  CHECK(send_routed(network, "d", 2).get().status.ok());
-  CHECK(stored_in(network, 1) == Strings{"a", "b", "c"});
-  CHECK(network.events(0).count("node_outdated") == 1);
-}
-
-TEST_CASE("routing: a coordinator that can rewind does so before the cluster is upgraded",
-          "[cluster][routing]") {
-  const bool outdated = GENERATE(false, true);
-  Network network(patience, protocol_level_first);
+TEST_CASE("routing: another node's coordinator rewinds offsets", "[cluster][routing]") {
+  Network network;
   REQUIRE(network.commit({"g"}, 5) == Errc::none);
   const std::int32_t coordinator = network.service().catalog().cluster()->coordinator;
-  if (outdated) network.outdated = coordinator;
   const RewindOffsets rewind{{"t", 0}, network.service().catalog().topic("t")->id, 2};
   CHECK(wait_for<Status>([&](const auto& done) {
           network.peers((coordinator + 1) % 3).rewind_offsets(rewind, done);
         }).ok());
-  CHECK(network.committed("g").offset == (outdated ? 5 : 2));
+  CHECK(network.committed("g").offset == 2);
 }
 
-TEST_CASE("routing: a forced recovery fences producers before the cluster is upgraded",
-          "[cluster][routing]") {
-  Network network(patience, protocol_level_first);
+TEST_CASE("routing: a forced recovery fences producers", "[cluster][routing]") {
+  Network network;
   const TransactionRef transaction{"id", network.ask(InitProducer{"id"}).producer};
   network.recoveries = 1;
   network.stop_coordinator();
   CHECK(network.ask(AddOffsetsToTransaction{transaction, "g"}) == Errc::producer_fenced);
 }
 
-TEST_CASE("routing: an upgraded cluster refuses a call without a ticket", "[cluster][routing]") {
-  const bool upgraded = GENERATE(false, true);
-  Network network(patience, upgraded ? protocol_level_latest : protocol_level_first);
+TEST_CASE("routing: a call without a ticket is refused", "[cluster][routing]") {
+  Network network;
   const routing::Call marker = MarkerRequest{{"t", 1}, {1, 0}, false, 1};
   const auto reply = wait_for<Buffer>(
       [&](const auto& done) { network.peers(1).receive(routing::encode_call(marker), done); });
   CHECK(routing::error_of(routing::decode_reply(marker, reply).value()) ==
-        (upgraded ? Errc::leader_not_available : Errc::none));
-  CHECK(network.markers().empty() == upgraded);
+        Errc::leader_not_available);
+  CHECK(network.markers().empty());
 }
 
 }  // namespace

@@ -38,11 +38,6 @@ struct ClusterRig final : ServiceCalls {
     asked = at_first.error == Errc::none ? 2 : 1;
   }
 
-  bool supports(Feature feature) {
-    for (std::int32_t id = 1; id <= nodes.size(); ++id)
-      if (!nodes.service(id).catalog().supports(feature)) return false;
-    return true;
-  }
   Broker& broker() { return nodes[asked]; }
   Service& service() override { return nodes.service(asked); }
 };
@@ -117,19 +112,16 @@ TEST_CASE("cluster suite: bad joins are refused", "[cluster][suite]") {
 
 TEST_CASE("cluster suite: leaked groups do not stop other clients", "[cluster][suite]") {
   ClusterRig rig(suite::set_id_limits);
-  REQUIRE(comes_true([&] { return rig.supports(Feature::id_limits); }));
   suite::check_leaked_groups(rig, [&] { rig.restart(); });
 }
 
 TEST_CASE("cluster suite: leaked transactional ids do not stop other clients", "[cluster][suite]") {
   ClusterRig rig(suite::set_id_limits);
-  REQUIRE(comes_true([&] { return rig.supports(Feature::id_limits); }));
   suite::check_leaked_transactional_ids(rig, *rig.clock, [&] { rig.restart(); });
 }
 
 TEST_CASE("cluster suite: leaked producers do not stop other clients", "[cluster][suite]") {
   ClusterRig rig(suite::set_id_limits);
-  REQUIRE(comes_true([&] { return rig.supports(Feature::id_limits); }));
   suite::check_leaked_producers(rig, [&] { rig.restart(); });
 }
 
@@ -175,7 +167,6 @@ TEST_CASE("cluster suite: only an unused transactional id gets epoch 0", "[clust
 
 TEST_CASE("cluster suite: a commit of version 2 can be repeated in version 1", "[cluster][suite]") {
   ClusterRig rig;
-  REQUIRE(comes_true([&] { return rig.supports(Feature::transactions_v2); }));
   suite::check_repeated_commit(rig, [&] { rig.restart(); });
 }
 

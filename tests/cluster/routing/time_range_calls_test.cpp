@@ -17,9 +17,8 @@ TEST_CASE("routing: time ranges and archived sizes keep their encodings", "[clus
   cluster::check_golden(samples, "time_ranges_level2.txt");
 }
 
-TEST_CASE("routing: with older nodes, a time range reaches to the end", "[cluster][routing]") {
-  const bool upgraded = GENERATE(false, true);
-  Network network(patience, upgraded ? protocol_level_latest : protocol_level_first);
+TEST_CASE("routing: the leader finds a time range", "[cluster][routing]") {
+  Network network;
   network.produce(batch_of({"a", "b"}), {"t", 1}).status.result().value();
   const auto begin_of = [&](std::int64_t from, std::int64_t offset) {
     const TimeRangePart part = network.ask(FindTimeRange{{"t", 1}, from, from + 1, offset});
@@ -29,7 +28,7 @@ TEST_CASE("routing: with older nodes, a time range reaches to the end", "[cluste
   CHECK(begin_of(1000, 0) == 0);
   CHECK(begin_of(1000, 1) == 1);
   CHECK(begin_of(1001, 0) == 2);
-  CHECK(begin_of(999, 0) == (upgraded ? 2 : 0));
+  CHECK(begin_of(999, 0) == 2);
   CHECK(network.ask(DescribePartitions{{{"t", 1}}, false}).at(0).high_watermark == 2);
 }
 

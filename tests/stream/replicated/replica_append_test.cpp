@@ -174,8 +174,7 @@ TEST_CASE("replica: a quorum that the replicas cannot give is refused by name", 
         2);
   CHECK(resolve({{"min.insync.replicas", "1"}}, 3).value().write_quorum == 2);
   for (const std::string name : {"write.quorum", "min.insync.replicas"}) {
-    CHECK(check_cluster_config({{name, "2"}}, nullptr, {}, 1, true)
-              .message.starts_with(name + " is 2"));
+    CHECK(check_cluster_config({{name, "2"}}, nullptr, {}, 1).message.starts_with(name + " is 2"));
     CHECK(resolve({{name, "4"}}, 3).error() == Errc::invalid_config);
     CHECK(resolve({{name, "0"}}, 3).error() == Errc::invalid_config);
   }

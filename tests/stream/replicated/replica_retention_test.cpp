@@ -250,8 +250,7 @@ TEST_CASE("replica: the archive learns of a deletion with each batch that is app
   }
 }
 
-TEST_CASE("replica: records that the archive has deleted stay on disk until the upgrade",
-          "[stream]") {
+TEST_CASE("replica: records that the archive has deleted are uploaded again", "[stream]") {
   const test::TempDir dir;
   const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
   Replicas group({{"remote.storage.enable", "true"}, {"local.retention.bytes", "-1"}}, nullptr,
@@ -264,11 +263,6 @@ TEST_CASE("replica: records that the archive has deleted stay on disk until the 
   for (std::size_t i = 0; i < Replicas::count; ++i) group.stop(i);
   archive().truncate_prefix(Offset{12}).value();  // as if after a backup of these logs
   group.configure("local.retention.bytes", "1");
-  const int failures = group.events->count("tier_failed");
-  for (std::size_t i = 0; i < Replicas::count; ++i) group.start(i, protocol_level_first);
-  CHECK(comes_true([&] { return group.events->count("tier_failed") > failures; }));
-
-  for (std::size_t i = 0; i < Replicas::count; ++i) group.stop(i);
   for (std::size_t i = 0; i < Replicas::count; ++i) group.start(i);
   await_trimmed(group, 20);
   CHECK(group.read().size() == 30);

@@ -4,6 +4,7 @@
 #include <array>
 #include <future>
 
+#include "cluster/node/replicas/note_ports.hpp"
 #include "stream/format/batch.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/partition.hpp"
@@ -125,10 +126,9 @@ class Replicas {
     for (std::size_t i = 0; i < count; ++i) stop(i);
   }
 
-  void start(std::size_t i, std::uint32_t level = protocol_level_latest) {
+  void start(std::size_t i) {
     Node& node = nodes_.at(i);
     node.context.reset(new Context{options_, node.volume, {}, {}, {}, {}});  // NOLINT(modernize-*)
-    node.context->protocol_level = level;
     node.context->executor.start(3).value();
     node.ports = make_ports(i);
     if (node.ports.tiering) node.ports.tiering->start([this] { return topics(); }).value();
@@ -310,6 +310,7 @@ class Replicas {
       if (script) real = std::make_shared<ScriptedReplicator>(real, *script);
       return real;
     };
+    if (!script) cluster::connect_notes(ports);
     ports.confirm_transaction = [this](auto, auto&&, const Done<Errc>& done) {
       ++times_asked;
       confirmations.pass([done, reply = confirms.load()] { done(reply); });

@@ -119,8 +119,6 @@ spec:
                   - |
                     self=$VARVE_CLUSTER_ADVERTISE nodes=$VARVE_CLUSTER_ADVERTISE,{{ include "varve.founders" . }}
                     flags='--timeout 15s{{ if .Values.insecure }} --insecure{{ end }}'
-                    # The image may be of release 0.3.
-                    reserve=$(varve node can-stop --help | grep -o -m 1 -e --reserve)
                     # A check that fails is no such answer: the other nodes may still be connected.
                     is_useless() {
                       varve node list "$self" --json $flags 2>&1 |
@@ -129,7 +127,7 @@ spec:
                       getent hosts kubernetes.default.svc && ! getent hosts "${self%:*}"
                     }
                     began=$(date +%s) needed=$(date +%s)
-                    until varve node can-stop "$nodes" "$self" $reserve $flags; do
+                    until varve node can-stop "$nodes" "$self" --reserve $flags; do
                       is_useless >/dev/null || needed=$(date +%s)
                       now=$(date +%s)
                       [ $((now - needed)) -lt 30 ] && [ $((now - began)) -lt {{ $stopWait }} ] || exit 1

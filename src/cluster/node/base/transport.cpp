@@ -73,11 +73,6 @@ void Transport::set_boot_time(std::int64_t boot_ms) {
   if (control_) control_->set_boot_time(boot_ms);
 }
 
-void Transport::exclude_first_release(bool excluded) {
-  const std::lock_guard lock(state_->mutex);
-  if (control_) control_->exclude_first_release(excluded);
-}
-
 void Transport::limit_copies(raft::CopyLimits limits) {
   const std::lock_guard lock(state_->mutex);
   if (control_) control_->limit_copies(std::move(limits));

@@ -34,8 +34,6 @@ class Transport {
   void use_clock_epochs();
   // See raft::NodeControl::set_boot_time.
   void set_boot_time(std::int64_t boot_ms);
-  // See raft::NodeControl::exclude_first_release.
-  void exclude_first_release(bool excluded);
   void limit_copies(raft::CopyLimits limits);
   // Blocks briefly. See raft::NodeControl::relocate.
   void relocate(const raft::Relocation& relocation);

@@ -1,5 +1,6 @@
 #include "cluster/node/controller/controller.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -7,8 +8,6 @@
 #include "cluster/metadata/change_rules.hpp"
 #include "cluster/metadata/record_format.hpp"
 #include "stream/base/invariant.hpp"
-#include "stream/base/unsupported.hpp"
-#include "stream/transaction/restores.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -28,13 +27,6 @@ Status outdated_release(const std::string& address) {
       fmt::format("the cluster has been upgraded, and uses formats that the release of varve at "
                   "{} does not know; run the release that the other nodes run",
                   address)};
-}
-
-Status outdated_for_restore(const std::string& address) {
-  return {stream::Errc::invalid_request,
-          fmt::format("the cluster has started on restored data, on which the release of varve at "
-                      "{} can lose records; run the release that the other nodes run",
-                      address)};
 }
 
 // Executing any of the others at the wrong time could undo a later command.
@@ -67,15 +59,15 @@ void Controller::execute(const std::string& from, message::Execute request,
 }
 
 void Controller::verify_release(const JobPtr& job) {
-  const auto use = [this, job](const Response<Release>& release) {
-    job->level = level_of(release).value_or(0);
+  const auto use = [this, job](const Response<NodeRelease>& release) {
+    job->level = release_in(release).value_or(NodeRelease()).level;
     const NodeRecord& node = job->request.command.get<command::Register>().node;
     const NodeRecord* const known = core_.metadata->node_at(node.address);
     if (known != nullptr && known->directory == node.directory) return enqueue(job);
     if (job->level != 0) return verify_directory(job);
     job->done({unreachable(job->from, release.status)});
   };
-  core_.send(job->from, message::AskRelease{}, core_.node_timeout(), use);
+  core_.send(job->from, message::AskVersion{}, core_.node_timeout(), use);
 }
 
 // A new directory is accepted only if it is what the cluster reaches at its address.
@@ -107,8 +99,6 @@ void Controller::confirm(const JobPtr& job) {
   job->confirming = true;
   const auto use = [this, job](const Response<bool>& awaited) {
     job->confirming = false;
-    if (is_unsupported(core_.broker, stream::Feature::confirmed_commands, awaited.status.code))
-      return pump();
     if (!awaited.status.ok()) {
       job->obstacle = unreachable(job->from, awaited.status);
     } else if (!awaited.value) {
@@ -135,11 +125,9 @@ void Controller::tick() {
   healer_.tick(leads());
   if (leads() && healer_.is_due()) pump();
   // Only an entry that an old copy of a node's directory lacks can expose that copy.
-  const std::uint32_t level = core_.metadata->level();
-  if (leadership_ && core_.ready && !writing_ && level > stream::protocol_level_first &&
-      core_.metadata->nodes().size() > 1 &&
+  if (leadership_ && core_.ready && !writing_ && core_.metadata->nodes().size() > 1 &&
       Clock::now() - written_at_ > 10 * core_.options.election)
-    write({{put(LevelRecord{level})}}, nullptr);
+    write({{put(LevelRecord{core_.metadata->level()})}}, nullptr);
 }
 
 void Controller::pump() {
@@ -172,14 +160,13 @@ bool Controller::found() {
   Plan plan = planner().found(core_.identity.founders);
   const std::uint32_t level = survey_.take().value_or(CommonLevel{0}).level;
   if (level == 0) plan.changes.push_back(new_cluster_entry());
-  if (level > stream::protocol_level_first) plan.changes.push_back(put(LevelRecord{level}));
+  plan.changes.push_back(put(LevelRecord{std::max(level, stream::protocol_level_floor)}));
   write(std::move(plan), nullptr);
   return false;
 }
 
-// An earlier release leaves the entry in place when it raises the level.
 bool Controller::is_new_cluster() const {
-  if (core_.metadata->level() != stream::protocol_level_first) return false;
+  if (core_.metadata->level() != stream::protocol_level_floor) return false;
   const auto table = replica_.table();
   return table && table->get(new_cluster_entry().key);
 }
@@ -222,16 +209,19 @@ bool Controller::awaits_survey() const {
          next.request.command.holds<command::FinishUpgrade>();
 }
 
-// Returns true if it has begun a write or a survey. No node may register before that has ended.
+// Returns true if it has begun a write. No node may register before that has ended. StartGate has
+// made sure that no running node is below the floor.
 bool Controller::raise_level_min() {
-  const auto required = guard_.required_level([this] { pump(); });
-  if (!required) return true;
   ClusterRecord cluster = *core_.metadata->cluster();
-  if (*required == cluster.level_min) return false;
-  cluster.level_min = *required;
-  Plan plan{{put(cluster)}};
-  // A node that ran release 0.1 has no stamp to tell it so, and may become the coordinator.
-  if (*required > core_.metadata->level()) plan.changes.push_back(stream::restore_entry());
+  const std::uint32_t level = std::max(core_.metadata->level(), stream::protocol_level_floor);
+  if (cluster.level_min >= level) return false;
+  Plan plan;
+  if (level > core_.metadata->level()) {
+    plan = Planner::raise_level(level);
+    plan.changes.push_back({new_cluster_entry().key});  // its nodes may hold it at the floor
+  }
+  cluster.level_min = level;
+  plan.changes.push_back(put(cluster));
   write(std::move(plan), nullptr);
   return true;
 }
@@ -257,8 +247,6 @@ void Controller::start(Job& job) {
   if (job.level != 0 && job.level < stream::protocol_level_latest) survey_.invalidate();
   if (job.level != 0 && job.level < core_.metadata->level())
     return write({}, with_refusal(outdated_release(job.from), std::move(job.done)));
-  if (job.level != 0 && job.level < core_.metadata->level_min())
-    return write({}, with_refusal(outdated_for_restore(job.from), std::move(job.done)));
 
   Observations seen = observations();
   seen.supported = job.supported;
@@ -267,10 +255,7 @@ void Controller::start(Job& job) {
   const Status status = planned ? Status() : stream::to_status(planned.error());
   Plan plan = std::move(planned).value_or(Plan());
   const Receipt receipt{id, plan.result};
-  if (!core_.broker.supports(stream::Feature::confirmed_commands)) {
-    if (!plan.changes.empty())
-      plan.changes.push_back({shared_receipt_key(id), encode_record(receipt)});
-  } else if (!is_repeatable(job.request.command)) {
+  if (!is_repeatable(job.request.command)) {
     // Also of a refusal: a second copy of the command must not succeed where the first has failed.
     plan.changes.push_back({receipt_key(sender_id, id), encode_record(receipt, status)});
   }
@@ -285,9 +270,6 @@ std::optional<Response<Outcome>> Controller::find_receipt(NodeId sender, std::ui
   if (const auto own = table->get(receipt_key(sender, id));
       own && decode_record(*own, receipt, status) && receipt.command == id)
     return Response<Outcome>{std::move(status), {0, receipt.result}};
-  if (const auto shared = table->get(shared_receipt_key(id));
-      shared && decode_record(*shared, receipt) && receipt.command == id)
-    return Response<Outcome>{{}, {0, receipt.result}};
   return std::nullopt;
 }
 
@@ -334,8 +316,6 @@ Observations Controller::observations() const {
   seen.on_full = [this](const Status& why) { core_.broker.capacity.report_refusal(why); };
   seen.random = [this] { return core_.broker.options.environment->random(); };
   seen.random_uuid = [this] { return core_.broker.random_uuid(); };
-  seen.kafka_settings = core_.broker.supports(stream::Feature::kafka_settings);
-  seen.write_caching = core_.broker.supports(stream::Feature::write_caching);
   return seen;
 }
 

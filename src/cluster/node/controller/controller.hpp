@@ -12,7 +12,6 @@
 #include "cluster/node/controller/healer.hpp"
 #include "cluster/node/controller/level_survey.hpp"
 #include "cluster/node/gossip/gossip.hpp"
-#include "cluster/node/restore/restore_guard.hpp"
 #include "cluster/planning/planner.hpp"
 
 namespace varve::inline v0::cluster {
@@ -21,10 +20,8 @@ namespace varve::inline v0::cluster {
 // made from the metadata that it is applied to.
 class Controller {
  public:
-  Controller(NodeCore& core, const Gossip& gossip, MetadataReplica& replica, RestoreGuard& guard)
-      : core_(core), gossip_(gossip), replica_(replica), guard_(guard), survey_(core, [this] {
-          pump();
-        }) {}
+  Controller(NodeCore& core, const Gossip& gossip, MetadataReplica& replica)
+      : core_(core), gossip_(gossip), replica_(replica), survey_(core, [this] { pump(); }) {}
 
   void set_leadership(std::optional<stream::Leadership> leadership);
   bool leads() const { return leadership_.has_value(); }
@@ -71,7 +68,6 @@ class Controller {
   NodeCore& core_;
   const Gossip& gossip_;
   MetadataReplica& replica_;
-  RestoreGuard& guard_;
   std::optional<stream::Leadership> leadership_;
   LevelSurvey survey_;
   Healer healer_{core_, gossip_};

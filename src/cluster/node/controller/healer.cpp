@@ -31,10 +31,7 @@ void Healer::observe() {
   usable_ = std::move(usable);
 }
 
-bool Healer::is_due() const {
-  return core_.ready && !core_.stopping && Clock::now() >= plan_at_ &&
-         core_.broker.supports(stream::Feature::self_healing);
-}
+bool Healer::is_due() const { return core_.ready && !core_.stopping && Clock::now() >= plan_at_; }
 
 Plan Healer::plan(Observations seen) {
   const Options& options = core_.options;

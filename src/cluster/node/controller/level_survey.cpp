@@ -3,21 +3,6 @@
 #include <utility>
 
 namespace varve::inline v0::cluster {
-namespace {
-
-// `done` gets nullopt if the node does not reply.
-void ask_release(NodeCore& core, const std::string& address,
-                 Done<std::optional<NodeRelease>> done) {
-  const auto use = [&core, address, done = std::move(done)](Response<NodeRelease> reply) {
-    if (reply.status.ok()) return done(std::move(reply.value));
-    if (reply.status.code != stream::Errc::invalid_request) return done(std::nullopt);
-    core.send(address, message::AskRelease{}, core.node_timeout(),
-              [done](const Response<Release>& older) { done(older_release(older)); });
-  };
-  core.send(address, message::AskVersion{}, core.node_timeout(), use);
-}
-
-}  // namespace
 
 std::vector<std::string> LevelSurvey::addresses() const {
   std::vector<std::string> all;
@@ -29,17 +14,18 @@ std::vector<std::string> LevelSurvey::addresses() const {
 
 void LevelSurvey::start() {
   if (std::exchange(running_, true)) return;
-  using Reply = std::optional<NodeRelease>;
+  using Reply = Response<NodeRelease>;
   result_.reset();
   asked_ = addresses();
   const auto use = [this, asked = asked_](const std::vector<Reply>& replies) {
     running_ = false;
     CommonLevel& common = result_.emplace();
-    for (std::size_t i = 0; i < asked.size(); ++i) common.add(asked[i], replies[i]);
+    for (std::size_t i = 0; i < asked.size(); ++i) common.add(asked[i], release_in(replies[i]));
     on_done_();
   };
   const stream::Gather<Reply> all(asked_.size(), use);
-  for (std::size_t i = 0; i < asked_.size(); ++i) ask_release(core_, asked_[i], all.slot(i));
+  for (std::size_t i = 0; i < asked_.size(); ++i)
+    core_.send(asked_[i], message::AskVersion{}, core_.node_timeout(), all.slot(i));
 }
 
 std::optional<CommonLevel> LevelSurvey::take() {

@@ -11,7 +11,6 @@ stream::Buffer link_probe() { return encode_request({{}, message::AskRelease{}})
 }  // namespace
 
 void Detours::tick() {
-  if (!core_.broker.supports(stream::Feature::relayed_calls)) return;
   for (const auto& [id, node] : core_.metadata->nodes()) {
     if (!core_.relay.route(node.address).empty()) try_direct(node, links_[id]);
     if (gossip_.is_unreachable(id)) try_detour(node, links_[id]);

@@ -86,14 +86,13 @@ void Gossip::send(NodeId id) {
   message::Report report{core_.self(), core_.boot,        core_.identity.generation,
                          core_.ready,  core_.stopping,    core_.disk_full,
                          endpoints_,   peer.acknowledged, upto};
-  if (core_.broker.supports(stream::Feature::capacity_hints))
-    add_capacity_hint(report.endpoints, core_.broker.capacity.partitions_max());
+  add_capacity_hint(report.endpoints, core_.broker.capacity.partitions_max());
   if (peer.acknowledged < upto) {
     for (auto one = by_sequence_.upper_bound(peer.acknowledged); one != by_sequence_.end(); ++one)
       report.groups.push_back(own_.at(one->second).report);
   }
   const auto use = [this, id](const Response<ReportAck>& ack) { on_ack(id, ack); };
-  if (core_.kept_copies.empty() || !core_.broker.supports(stream::Feature::replica_rebuilds))
+  if (core_.kept_copies.empty())
     return core_.send(node->address, std::move(report), core_.node_timeout(), use);
   core_.send(node->address, message::ReportWithCopies{std::move(report), core_.kept_copies},
              core_.node_timeout(), use);

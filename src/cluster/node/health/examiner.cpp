@@ -34,12 +34,8 @@ void Examiner::check_stop(NodeId node, const Done<Response<StopExplanation>>& do
   }
   const stream::Gather<std::uint8_t> all(asked.size(), [decide](const auto&) { decide(); });
   for (std::size_t i = 0; i < asked.size(); ++i) {
-    const auto note = [this, reports, id = asked[i].id,
-                       slot = all.slot(i)](Response<NodeReport> reply) {
+    const auto note = [reports, id = asked[i].id, slot = all.slot(i)](Response<NodeReport> reply) {
       if (reply.status.ok()) (*reports)[id] = std::move(reply.value);
-      if (reply.status.code == stream::Errc::invalid_request)  // an older release
-        (*reports)[id] = {gossip_.is_full(id) ? full_disk_condition() : gossip_.condition(id),
-                          gossip_.is_alive(id) && !gossip_.is_stopping(id)};
       slot(0);
     };
     core_.send(asked[i].address, message::AskReport{.examine = true}, patience, note);
@@ -50,12 +46,8 @@ void Examiner::check_stop(NodeId node, const Done<Response<StopExplanation>>& do
 void Examiner::reserve_stop(NodeId node, const Done<Response<StopExplanation>>& done) {
   if (node != core_.self()) {
     if (!gossip_.is_alive(node)) return check_stop(node, done);  // it counts for no other anyway
-    const auto use = [this, node, done](const Response<StopExplanation>& reply) {
-      const bool is_older = reply.status.code == stream::Errc::invalid_request;
-      is_older ? check_stop(node, done) : done(reply);
-    };
     return core_.send(core_.metadata->node(node)->address, message::CheckStop{node, true},
-                      3 * core_.node_timeout(), use);
+                      3 * core_.node_timeout(), done);
   }
   ++reserving_;
   check_stop(node, [this, done](const Response<StopExplanation>& verdict) {

@@ -79,9 +79,7 @@ void HealthWatch::renew_findings() {
 
 void HealthWatch::ask(NodeId id, const std::string& address) {
   core_.send(address, message::AskReport{}, core_.node_timeout(),
-             [this, id, address](Response<NodeReport> reply) {
-               if (reply.status.code == stream::Errc::invalid_request)
-                 return ask_older(id, address);
+             [this, id](Response<NodeReport> reply) {
                asking_.erase(id);
                if (!reply.status.ok()) return;
                gossip_.set_release(id, std::move(reply.value.release));
@@ -90,25 +88,6 @@ void HealthWatch::ask(NodeId id, const std::string& address) {
              });
 }
 
-// Releases before 0.3 refuse this question too, and count as up.
-void HealthWatch::ask_older(NodeId id, const std::string& address) {
-  core_.send(address, message::AskRelease{}, core_.node_timeout(),
-             [this, id](const Response<Release>& reply) {
-               if (auto release = older_release(reply))
-                 gossip_.set_release(id, *std::move(release));
-             });
-  core_.send(address, message::ListHealth{.only_own = true}, core_.node_timeout(),
-             [this, id](const Response<NodeConditions>& reply) {
-               asking_.erase(id);
-               const bool has_told = reply.value.size() == 1 && reply.value[0].node == id;
-               if (!has_told && reply.status.code != stream::Errc::invalid_request) return;
-               NodeCondition condition = has_told ? reply.value[0].condition : NodeCondition();
-               condition.is_outdated = true;
-               gossip_.set_condition(id, std::move(condition));
-             });
-}
-
-// That of a node with an older release stays unknown.
 void HealthWatch::ask_for_space() {
   if (!core_.ready || Clock::now() - spaces_asked_ < std::chrono::seconds(5)) return;
   spaces_asked_ = Clock::now();

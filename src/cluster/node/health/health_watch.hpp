@@ -41,7 +41,6 @@ class HealthWatch {
   stream::Findings control_findings() const;
   void renew_findings();
   void ask(NodeId id, const std::string& address);
-  void ask_older(NodeId id, const std::string& address);
   void ask_for_space();
   NodeCondition assess();
   NodeCondition assess_disk();

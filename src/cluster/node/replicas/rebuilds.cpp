@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "stream/base/unsupported.hpp"
 #include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::cluster {
@@ -20,8 +19,7 @@ void Rebuilds::tick() {
     const Gossip::Hint* const leader = gossip_.leader(group);
     if (damage_.find(group)->diverged) {
       rebuild(group);  // nothing is deleted
-    } else if (leader != nullptr && leader->node != core_.self() &&
-               core_.broker.supports(stream::Feature::replica_rebuilds)) {
+    } else if (leader != nullptr && leader->node != core_.self()) {
       ask(core_.metadata->node(leader->node)->address, {group, assignment->generation},
           [this, group](const Roster&) {
             if (damage_.find(group) != nullptr) rebuild(group);
@@ -71,32 +69,24 @@ bool Rebuilds::consider(const std::string& from, const message::Discard& request
     }
     discard_(request.group);
   };
-  // A leader of release 0.1 cannot be asked.
-  const auto obey = [this, request, id = state->id] {
-    const Replication* const now = find_discardable(request);
-    if (now != nullptr && now->id == id) discard_(request.group);
-  };
   // A leader that started from an old copy may not know this member. It fails when it is reminded.
   steward_.recall(group, from, [=, this](const Result<raft::Recollection>& known) {
-    if (known) ask(from, {request.group, request.generation, *known}, use, obey);
+    if (known) ask(from, {request.group, request.generation, *known}, use);
   });
   return true;
 }
 
 void Rebuilds::ask(const std::string& leader, const message::AskRoster& request,
-                   std::function<void(const Roster&)> use, stream::Task if_unsupported) {
+                   std::function<void(const Roster&)> use) {
   const GroupId group = request.group;
   if (!asking_.insert(group).second) return;
   core_.send(leader, request, core_.node_timeout(),
-             [this, group, generation = request.generation, use = std::move(use),
-              if_unsupported = std::move(if_unsupported)](const Response<Roster>& reply) {
+             [this, group, generation = request.generation,
+              use = std::move(use)](const Response<Roster>& reply) {
                asking_.erase(group);
                const Assignment* const now = core_.metadata->assignment(group);
                if (now != nullptr && now->generation != generation) return;
-               if (reply.status.ok()) return use(reply.value);
-               if (if_unsupported && is_unsupported(core_.broker, stream::Feature::replica_rebuilds,
-                                                    reply.status.code))
-                 if_unsupported();
+               if (reply.status.ok()) use(reply.value);
              });
 }
 

@@ -40,7 +40,7 @@ class Rebuilds {
 
   const Replication* find_discardable(const message::Discard& request) const;
   void ask(const std::string& leader, const message::AskRoster& request,
-           std::function<void(const Roster&)> use, stream::Task if_unsupported = {});
+           std::function<void(const Roster&)> use);
   void rebuild(const GroupId& group);
 
   NodeCore& core_;

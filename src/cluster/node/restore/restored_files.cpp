@@ -48,6 +48,16 @@ Result<Changes> read_closed_table(stream::Context& broker, ReplicaCopy& copy,
 
 }  // namespace
 
+Metadata peek_metadata(NodeCore& core) {
+  ReplicaCopy copy{.group = metadata_group, .index = 1};
+  Changes stored = read_closed_table(core.broker, copy, "").value_or(Changes());
+  Metadata found;
+  const bool is_known =
+      found.apply(with_current_addresses(std::move(stored), core.identity.relocation), 0)
+          .has_value();
+  return is_known ? found : Metadata();
+}
+
 Result<DirectorySurvey> survey_directory(NodeCore& core, const Identity& identity) {
   stream::Context& broker = core.broker;
   DirectorySurvey found;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster/node/start/release_check.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/key_sample.hpp"
 
@@ -50,12 +51,6 @@ void Admission::wait(const std::string& reason) {
   core_.post_after(core_.tick() / 2, [this, round = round_] {
     if (round == round_) start();
   });
-}
-
-void Admission::wait_for_controller(std::string reason) {
-  if (guard_.is_guarding() && core_.metadata->level() == stream::protocol_level_first)
-    reason += "; on restored data, nodes of release 0.1 do not count, so upgrade any of those";
-  wait(reason);
 }
 
 void Admission::start() {
@@ -192,7 +187,6 @@ void Admission::as_member(const Contacts& contacts) {
     if (greeting.cluster != identity.cluster) continue;
     if (greeting.generation > identity.generation)
       return ports_.follow_recovery(greeting.generation);
-    if (greeting.ready) guard_.note_running_cluster();
   }
   enroll(contacts, identity.cluster, identity.generation);
 }
@@ -292,8 +286,7 @@ bool Admission::accept_keys(const Contacts& peers,
   std::size_t agreeing = 1;
   for (std::size_t i = 0; i < peers.size(); ++i) {
     const Status& status = replies[i].status;
-    // An earlier release refuses the request, and has no objection.
-    if (!status.ok() && status.code != stream::Errc::invalid_request) {
+    if (!status.ok()) {
       if (core_.broker.options.cipher)
         obstacle = fmt::format("comparing keys with {}: {}", peers[i].address, status.message);
     } else if (auto conflict = key_conflict(peers[i].address, replies[i].value); conflict.empty()) {
@@ -310,7 +303,21 @@ bool Admission::accept_keys(const Contacts& peers,
   return false;
 }
 
+// StartGate has checked the level of a node that has metadata of its own.
 void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation) {
+  if (core_.identity.is_member() && !ports_.is_damaged())
+    return compare_keys(contacts, cluster, generation);
+  std::vector<std::string> members;
+  for (const Contact& one : contacts)
+    if (one.reply.value.cluster == cluster) members.push_back(one.reply.value.address);
+  const auto use = [this, contacts, cluster, generation](const ReleaseCheck& found) {
+    found.obstacle.empty() ? compare_keys(contacts, cluster, generation) : wait(found.obstacle);
+  };
+  check_releases(core_, members, in_round<ReleaseCheck>(use));
+}
+
+void Admission::compare_keys(const Contacts& contacts, const Uuid& cluster,
+                             std::uint32_t generation) {
   Contacts peers = contacts;
   std::erase_if(peers, [&](const Contact& one) {
     return !one.reply.status.ok() || (one.is_member() && one.reply.value.cluster != cluster);
@@ -337,7 +344,7 @@ void Admission::register_node(const Contacts& contacts, const Uuid& cluster,
     std::string reason = "there is no controller, which needs a majority of the metadata voters";
     for (const Contact& one : contacts)
       if (!one.reply.status.ok()) reason += "; cannot reach " + one.address;
-    return wait_for_controller(reason);
+    return wait(reason);
   }
   const auto caught_up = in_round<Status>([this](const Status& status) {
     if (!status.ok()) return wait("copying the metadata from the controller");
@@ -352,8 +359,7 @@ void Admission::register_node(const Contacts& contacts, const Uuid& cluster,
         code == stream::Errc::duplicate_broker_registration ||
         code == stream::Errc::invalid_request)
       return ports_.on_refused(response.status.error());
-    if (!response.status.ok())
-      return wait_for_controller("registering: " + response.status.message);
+    if (!response.status.ok()) return wait("registering: " + response.status.message);
     if (ports_.is_damaged()) return ports_.follow_recovery(generation);
     if (core_.identity.is_member())
       return replica_.await(response.value.position, core_.node_timeout(), caught_up);

@@ -10,7 +10,6 @@
 
 #include "cluster/node/base/metadata_replica.hpp"
 #include "cluster/node/base/node_core.hpp"
-#include "cluster/node/restore/restore_guard.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -32,8 +31,8 @@ class Admission {
     std::function<void(const Error&)> on_refused{};
   };
 
-  Admission(NodeCore& core, MetadataReplica& replica, RestoreGuard& guard, Ports ports)
-      : core_(core), replica_(replica), guard_(guard), ports_(std::move(ports)) {}
+  Admission(NodeCore& core, MetadataReplica& replica, Ports ports)
+      : core_(core), replica_(replica), ports_(std::move(ports)) {}
 
   void start();
   void stop() { ++round_; }
@@ -69,17 +68,16 @@ class Admission {
   void as_newcomer(const Contacts& contacts);
   void found(const Contacts& contacts);
   void enroll(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
+  void compare_keys(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
   std::string key_conflict(const std::string& address, const KeyComparison& reply) const;
   bool accept_keys(const Contacts& peers, const std::vector<Response<KeyComparison>>& replies,
                    std::size_t nodes);
   void register_node(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
   void wait(const std::string& reason);
-  void wait_for_controller(std::string reason);
   Identity make_identity(const Uuid& cluster, NodeId node) const;
 
   NodeCore& core_;
   MetadataReplica& replica_;
-  RestoreGuard& guard_;
   const Ports ports_;
   const Clock::time_point started_ = Clock::now();
   std::uint64_t round_ = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cluster/metadata/record_format.hpp"
 #include "cluster/node/restore/restore_leader.hpp"
@@ -13,31 +14,46 @@
 namespace varve::inline v0::cluster {
 
 Result<bool> StartGate::open() {
+  if (!core_.identity.is_member()) return false;
+  if (Metadata stored = peek_metadata(core_);
+      stored.cluster() && stored.level() < stream::protocol_level_floor)
+    below_floor_ = std::move(stored);
+  VARVE_TRY(survey());
+  if (!below_floor_ && !own_) return false;
+  core_.transport.relocate(core_.identity.relocation);
+  return true;
+}
+
+Result<void> StartGate::survey() {
   const stream::Context& broker = core_.broker;
   const bool is_named = core_.local.is_new_restore(broker.options.restore_name);
   std::error_code unknown;
-  if (!core_.identity.is_member() || core_.identity.founding ||
-      (!is_named && !broker.stamp.is_copy()) || core_.local.is_recovering() ||
+  if (core_.identity.founding || (!is_named && !broker.stamp.is_copy()) ||
+      core_.local.is_recovering() ||
       !std::filesystem::is_directory(broker.volume->describe(), unknown))
-    return false;
+    return {};
   auto found = survey_directory(core_, core_.identity);
-  if (!found) return is_named ? Result<bool>(found.error()) : false;
-  // Release 0.1 may be among the nodes, which is RestoreGuard's case.
-  if (found->metadata.cluster() && found->metadata.level() == stream::protocol_level_first)
-    return false;
+  if (!found) return is_named ? found.error() : Result<void>();
   for (const auto& [id, node] : found->metadata.nodes()) nodes_.insert(node.address);
-  if (!found->is_restoring && (!broker.stamp.is_copy() || nodes_.size() < 3)) return false;
+  if (!found->is_restoring && (!broker.stamp.is_copy() || nodes_.size() < 3)) return {};
   if (nodes_.empty()) {
     nodes_.insert(core_.options.peers.begin(), core_.options.peers.end());
     nodes_.insert(core_.options.join.begin(), core_.options.join.end());
   }
   own_ = *std::move(found);
-  core_.transport.relocate(core_.identity.relocation);
-  return true;
+  return {};
 }
 
 void StartGate::start() {
   if (core_.stopping) return;
+  if (below_floor_) {
+    std::set<std::string> all(core_.options.peers.begin(), core_.options.peers.end());
+    all.insert(core_.options.join.begin(), core_.options.join.end());
+    for (const auto& [id, node] : below_floor_->nodes()) all.insert(node.address);
+    return check_releases(core_, {all.begin(), all.end()},
+                          [this](const ReleaseCheck& found) { judge_releases(found); });
+  }
+  if (!own_) return pass(core_.identity);
   nodes_.insert(core_.address());
   const std::vector<std::string> asked(nodes_.begin(), nodes_.end());
   const stream::Gather<Response<StartState>> all(asked.size(), [this, asked](auto answers) {
@@ -85,6 +101,32 @@ StartState StartGate::describe(const std::string& caller) {
   return state;
 }
 
+// ---- metadata below the floor ------------------------------------------------------------------
+
+// Silent nodes may run an earlier release behind a broken link. Without a majority of the voters
+// they have no controller. A forced recovery has left this node as the only voter.
+void StartGate::judge_releases(const ReleaseCheck& found) {
+  if (!found.obstacle.empty()) return wait(found.obstacle);
+  const Assignment* const group = below_floor_->assignment(metadata_group);
+  std::size_t voters = 0;
+  std::vector<std::string> silent;
+  for (const auto& [id, node] : below_floor_->nodes()) {
+    if (group == nullptr || !group->votes(id)) continue;
+    ++voters;
+    if (!found.current.contains(node.address)) silent.push_back(node.address);
+  }
+  if (!found.is_at_floor && !core_.local.is_recovering() && !silent.empty() &&
+      2 * silent.size() >= voters) {
+    return wait(fmt::format(
+        "the cluster is below protocol level {}, so a majority of its metadata voters must run "
+        "this release; start {} with it",
+        stream::protocol_level_floor, fmt::join(silent, ", ")));
+  }
+  below_floor_.reset();
+  needed_at_ = missing_at_ = Clock::now();
+  start();
+}
+
 // ---- a copied directory ------------------------------------------------------------------------
 
 // With fewer than three voters, every election needs all of them anyway.
@@ -106,10 +148,8 @@ void StartGate::judge_copy(const Replies& replies) {
   bool is_spared = false;
   std::string missing;
   for (const auto& [address, reply] : replies) {
-    // An earlier release cannot tell. After a recovery, the votes of this copy do not count.
-    if (reply.status.code == stream::Errc::invalid_request ||
-        reply.value.metadata.generation > core_.identity.generation)
-      return pass(core_.identity);
+    // After a recovery, the votes of this copy do not count.
+    if (reply.value.metadata.generation > core_.identity.generation) return pass(core_.identity);
     if (!reply.status.ok()) missing = address;
     // The missing node may have been removed.
     if (reply.value.is_ready) nodes_ = {reply.value.nodes.begin(), reply.value.nodes.end()};
@@ -165,9 +205,6 @@ bool StartGate::join_others(const Replies& replies) {
 
 void StartGate::judge_restore(const Replies& replies) {
   if (join_others(replies)) return;
-  // An earlier release takes no part in this, but fences the producers.
-  for (const auto& [address, reply] : replies)
-    if (reply.status.code == stream::Errc::invalid_request) return ignore_restore(address);
   const auto best = std::ranges::max_element(
       replies, {}, [](const auto& one) { return one.second.value.metadata.progress(); });
   const StartState& state = best->second.value;

@@ -1,4 +1,4 @@
-// StartGate: keeps a directory that may have gone back in time from voting too early.
+// StartGate: keeps a directory that is very old, or may have gone back in time, from voting too early.
 #pragma once
 
 #include <functional>
@@ -9,12 +9,14 @@
 
 #include "cluster/node/gossip/gossip.hpp"
 #include "cluster/node/restore/restored_files.hpp"
+#include "cluster/node/start/release_check.hpp"
 
 namespace varve::inline v0::cluster {
 
 // With a new restore name, a node opens no log until the restore is planned. With a copied stamp, it
 // opens none while its vote could decide an election that a missing node should win. See
-// docs/internals/restore.md. For the strand.
+// docs/internals/restore.md. Before that, metadata below the floor's protocol level stays closed
+// while earlier releases may run the cluster; see docs/internals/compatibility.md. For the strand.
 class StartGate {
  public:
   struct Ports {
@@ -39,6 +41,8 @@ class StartGate {
   using Replies = std::map<std::string, Response<StartState>>;  // by address
 
   bool is_restoring() const { return own_ && own_->is_restoring; }
+  Result<void> survey();
+  void judge_releases(const ReleaseCheck& found);
   bool can_spare(const std::string& address) const;
   void judge_copy(const Replies& replies);
   void judge_restore(const Replies& replies);
@@ -52,6 +56,7 @@ class StartGate {
   NodeCore& core_;
   const Gossip& gossip_;
   const Ports ports_;
+  std::optional<Metadata> below_floor_;               // until the releases have been checked
   std::optional<DirectorySurvey> own_;                // while the node waits
   std::optional<std::vector<ReplicaCopy>> replicas_;  // once all nodes agree on the restore
   std::set<std::string> nodes_;  // by the most complete metadata that it has heard of

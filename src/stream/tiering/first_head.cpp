@@ -1,8 +1,8 @@
-#include "stream/tiering/legacy/first_head.hpp"
+#include "stream/tiering/first_head.hpp"
 
 #include <algorithm>
 
-#include "stream/tiering/legacy/undone_deletion.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -11,7 +11,7 @@ Result<Comparison> compare_with_archive(const Uploader& uploader, const Partitio
                                         const PartitionView& view, const tier::Archive& listed,
                                         MatchDepth depth) {
   const TierContext& context = uploader.context();
-  VARVE_TRY_ASSIGN(auto fingerprints,
+  VARVE_TRY_ASSIGN(const auto fingerprints,
                    Fingerprints::list(*context.store, uploader.folder(), uploader.stop()));
   const PartitionView now = partition.replica_view();
   if (!now.log || now.log != view.log) return varve::Errc::closed;
@@ -31,7 +31,7 @@ Result<Comparison> compare_with_archive(const Uploader& uploader, const Partitio
   VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed, fingerprints, local, depth));
   const bool undoes = depth != MatchDepth::read &&
                       undoes_deletion(match, local, uploader.total(), context.broker.expiry_time());
-  return Comparison{std::move(match), std::move(fingerprints), start, undoes};
+  return Comparison{std::move(match), start, undoes};
 }
 
 Result<ArchiveHead> infer_head(const Uploader& uploader, const Partition& partition,

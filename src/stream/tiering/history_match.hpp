@@ -1,4 +1,4 @@
-// Finds the history of an archive that a log belongs to. See docs/internals/compatibility.md.
+// Finds the history of an archive that a log belongs to. See docs/internals/tiering.md.
 #pragma once
 
 #include <algorithm>
@@ -7,7 +7,7 @@
 #include <string>
 
 #include "stream/tiering/archive_link.hpp"
-#include "stream/tiering/legacy/fingerprints.hpp"
+#include "stream/tiering/fingerprints.hpp"
 #include "stream/tiering/log_comparison.hpp"
 
 namespace varve::inline v0::stream {
@@ -29,8 +29,7 @@ struct LocalHistory {
 
 enum class MatchDepth : std::uint8_t {
   read,      // only as far as needed to trust what precedes the log
-  follow,    // all objects after the link; that was checked before
-  complete,  // also the last object that the link covers
+  complete,  // all objects after the link, and the last one that it covers
   recover,   // also the part of an object that the log has
 };
 

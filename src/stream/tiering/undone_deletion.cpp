@@ -1,4 +1,4 @@
-#include "stream/tiering/legacy/undone_deletion.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "stream/tiering/legacy/history_match.hpp"
+#include "stream/tiering/history_match.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -28,7 +28,7 @@ class HistoryCheck {
   }
 
   Result<HistoryMatch> run() {
-    if (depth_ != MatchDepth::follow) VARVE_TRY(check_link());
+    VARVE_TRY(check_link());
     const Offset vouched = match_.agreed;
     for (const tier::ArchivedSegment& segment : segments_) {
       if (segment.offsets.end <= match_.agreed) continue;
@@ -57,7 +57,7 @@ class HistoryCheck {
                                   local_.stable.value));
   }
 
-  // Release 0.1 moved a follower's pin over any objects, and lost objects can be written again.
+  // A stored pin may have moved over foreign objects, and lost objects can be written again.
   Result<void> check_link() {
     const auto last = std::find_if(segments_.rbegin(), segments_.rend(), [&](const auto& one) {
       return one.offsets.end <= match_.agreed;

@@ -1,7 +1,7 @@
 // Finds records that a log has and its archive no longer has, after a restore or a loss of objects.
 #pragma once
 
-#include "stream/tiering/legacy/history_match.hpp"
+#include "stream/tiering/history_match.hpp"
 
 namespace varve::inline v0::stream {
 

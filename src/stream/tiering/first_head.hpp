@@ -2,14 +2,13 @@
 #pragma once
 
 #include "stream/tiering/archive_head.hpp"
-#include "stream/tiering/legacy/history_match.hpp"
+#include "stream/tiering/history_match.hpp"
 #include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {
 
 struct Comparison {
   HistoryMatch match;
-  Fingerprints fingerprints;
   Offset local_start{};
   bool undoes_deletion = false;  // not computed for MatchDepth::read
 };
