@@ -11,7 +11,7 @@ namespace varve::cli {
 std::string cluster_outage(const Connection& connection);
 
 // Waits up to 3 s for a broker to listen, and up to --timeout for it to join its cluster. False: it
-// gives no status, as an older release, so only a real request can tell.
+// gives no status, so only a real request can tell.
 Result<bool> await_broker_start(const Connection& connection);
 
 // Runs `run`, and after a failure also prints the cluster's outage, if it has one.

@@ -47,7 +47,7 @@ Result<ArchiveHead> infer_head(const Uploader& uploader, const Partition& partit
   if (!match.expected && (!match.connected || held.end == Offset{})) {
     head.start = found.local_start;  // the topic was not tiered then
   } else if (!found.undoes_deletion && !uploader.context().metadata->get(restore_token_key())) {
-    head.start = std::min(held.begin, head.end);  // release 0.1 stored expiry only in the archive
+    head.start = std::min(held.begin, head.end);  // an expiry may be stored only in the archive
   }
   return head;
 }

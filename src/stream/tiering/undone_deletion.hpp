@@ -10,8 +10,8 @@ bool undoes_deletion(const HistoryMatch& match, const LocalHistory& local, const
                      Timestamp now);
 
 // For records below the archive's start. The broker's metadata normally says that they are deleted,
-// but not if they expired under release 0.1, or before the topic was tiered. Objects that end after
-// `agreed` do not count.
+// but not if they expired only in the archive, or before the topic was tiered. Objects that end
+// after `agreed` do not count.
 bool have_expired(const Log& log, OffsetRange offsets, const tier::Archive& archive, Offset agreed,
                   const Retention& total, Timestamp now);
 
