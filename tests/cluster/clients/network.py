@@ -54,8 +54,6 @@ class Network:
         self.cuts = set()  # of (sender, receiver)
         self.chance = None  # while it is set, calls are delivered late or twice
         self.late_calls = []  # the threads that deliver them
-        self._pattern = None
-        self._held = None
 
     def attach(self, node):
         node.peer = free_address()
@@ -70,19 +68,6 @@ class Network:
 
     def heal(self):
         self.cuts = set()
-
-    def hold_next(self, pattern):
-        """Keeps the next call that contains these bytes, and ends its sender's connection."""
-        self._pattern, self._held = pattern, None
-
-    def release(self):
-        """Delivers that call, and returns when the receiver has been silent for a second."""
-        node, data = self._held
-        with socket.create_connection(split(node.listen), 1) as link:
-            link.sendall(data)
-            with contextlib.suppress(TimeoutError):
-                while link.recv(1 << 16):
-                    pass
 
     def _accept(self, listener, node):
         while True:
@@ -106,9 +91,6 @@ class Network:
         greeting = None
         for frame in frames(source):
             greeting = greeting or frame
-            if (pattern := self._pattern) and frame[12] == CALL and pattern in frame:
-                self._pattern, self._held = None, (node, greeting + frame)
-                return
             chance = self.chance
             if chance and frame[12] == CALL and chance.random() < 0.3:
                 delay = chance.uniform(0.01, 1.5)

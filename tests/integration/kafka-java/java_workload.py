@@ -14,20 +14,11 @@ FEATURES = {"group.version": 1, "share.version": 1, "transaction.version": 2}
 
 
 class JavaWorkload(Workload):
-    """With `protocol="classic"`, the new kinds of group wait for use_new_protocols()."""
-
-    def __init__(self, cluster, protocol="consumer"):
+    def __init__(self, cluster):
         super().__init__(cluster)
         create_topic(self.address, "copy", PARTITIONS, SMALL_SEGMENTS, replicas=3)
         create_topic(self.address, "idle", replicas=3)
-        self.jvm = Jvm(cluster.nodes[0].root / "java.log", "Workload", self.address, protocol)
-        self.counters = ["commits"]
-        if protocol == "consumer":
-            try:
-                self.use_new_protocols()
-            except BaseException:
-                self.close()
-                raise
+        self.jvm = Jvm(cluster.nodes[0].root / "java.log", "Workload", self.address)
 
     def _ask(self, command):
         self.jvm.send(command=command)
@@ -44,10 +35,6 @@ class JavaWorkload(Workload):
         except TimeoutError as error:
             raise TimeoutError(f"{error}: {self._ask('progress')}\n{self._log()}") from None
 
-    def use_new_protocols(self):
-        self._ask("use_new_protocols")
-        self.counters.append("accepted")
-
     def offered_features(self):
         """For each node, those of FEATURES that it offers."""
         return [{name for name, level in FEATURES.items() if levels.get(name, 0) >= level}
@@ -56,7 +43,7 @@ class JavaWorkload(Workload):
     def wait_for_progress(self):
         before = self._ask("progress")
         super().wait_for_progress()
-        self._wait(lambda now: all(now[name] > before[name] for name in self.counters),
+        self._wait(lambda now: all(now[name] > before[name] for name in ("commits", "accepted")),
                    f"the Java clients to advance from {before}")
         self._ask("rebalance")  # which the next fault interrupts
 

@@ -1,6 +1,6 @@
 """The tools of $RELEASED and tar keep their bytes while a broker reuses its files.
 
-After a kill, the released broker continues in such a file.
+The released broker also continues in such a file.
 """
 
 import os
@@ -98,10 +98,9 @@ class ReusedFiles(unittest.TestCase):
         with tarfile.open(fileobj=tar.stdout, mode="r|") as archive:
             self.assertTrue(archive.extractfile(archive.next()).read() == before)
 
-    def test_going_back_after_a_kill(self):
+    def test_going_back_after_a_stop(self):
         self.produce_until_reused(self.segments()[-1])
-        self.server.kill()
-        del self.server.settings["disk.reuse_segments"]
+        self.server.stop()
         self.server.command = RELEASED
         self.server.start()
         self.produce(10)

@@ -11,26 +11,22 @@ final class Copier implements Runnable {
   static final String GROUP = "copiers";
 
   final AtomicLong commits = new AtomicLong();
-  /** When this changes, the member leaves and joins again. */
-  volatile String protocol;
   volatile boolean subscribed = true;
   private final Clients clients;
   private final String id;
 
-  Copier(Clients clients, String id, String protocol) {
+  Copier(Clients clients, String id) {
     this.clients = clients;
     this.id = id;
-    this.protocol = protocol;
   }
 
   @Override
   public void run() {
     while (true) {
-      String current = protocol;
       var producer = clients.producer("transactional.id=" + id);
-      try (var consumer = clients.consumer("group.id=" + GROUP, "group.protocol=" + current)) {
+      try (var consumer = clients.consumer("group.id=" + GROUP, "group.protocol=consumer")) {
         producer.initTransactions();
-        while (current.equals(protocol)) step(consumer, producer);
+        while (true) step(consumer, producer);
       } catch (KafkaException error) {
         if (!isCausedByAnOutage(error)) throw error;
         System.err.println(id + " starts again after " + Channel.describe(error));

@@ -4,22 +4,26 @@ import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** The clients that java_workload.py controls. Arguments: BOOTSTRAP GROUP_PROTOCOL. */
+/** The clients that java_workload.py controls. Argument: BOOTSTRAP. */
 public final class Workload {
   private final Queue<String> errors = new ConcurrentLinkedQueue<>();
   private final Clients clients;
   private final Copier steady, changing;
   private final QueueWorker worker;
 
-  private Workload(Clients clients, String protocol) {
+  private Workload(Clients clients) throws Exception {
     this.clients = clients;
-    steady = start(new Copier(clients, "steady", protocol));
-    changing = start(new Copier(clients, "changing", protocol));
-    worker = new QueueWorker(clients);
+    steady = start(new Copier(clients, "steady"));
+    changing = start(new Copier(clients, "changing"));
+    try (Admin admin = clients.admin()) {
+      Clients.configure(admin, ConfigResource.Type.GROUP, QueueWorker.GROUP,
+          "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=15000");
+    }
+    worker = start(new QueueWorker(clients));
   }
 
   public static void main(String[] arguments) throws Exception {
-    var workload = new Workload(new Clients(arguments[0]), arguments[1]);
+    var workload = new Workload(new Clients(arguments[0]));
     while (true) {
       String command = Channel.receive().get("command").asText();
       try {
@@ -44,7 +48,6 @@ public final class Workload {
 
   private Map<String, ?> execute(String command) throws Exception {
     switch (command) {
-      case "use_new_protocols" -> useNewProtocols();
       case "rebalance" -> changing.subscribed = !changing.subscribed;
       case "describe" -> {
         return describe();
@@ -54,15 +57,6 @@ public final class Workload {
     }
     return Map.of("errors", errors, "commits", steady.commits.get() + changing.commits.get(),
         "accepted", worker.accepted.size(), "processed", worker.processed.size());
-  }
-
-  private void useNewProtocols() throws Exception {
-    steady.protocol = changing.protocol = "consumer";
-    try (Admin admin = clients.admin()) {
-      Clients.configure(admin, ConfigResource.Type.GROUP, QueueWorker.GROUP,
-          "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=15000");
-    }
-    start(worker);
   }
 
   private Map<String, ?> describe() throws Exception {
