@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.instance }} are recovering or waiting for the disk"
       - alert: VarveFindings
-        expr: max by (job, check) (varve_health_findings{check!~"down|disk-failed|disk-hung|disk-slow|cut-off|no-majority|catching-up|unavailable|starting|clock-skew|kept-copies|node-outdated|leaderless|under-replicated|replica-failed|damaged|tier-failing|certificate-expiring"}) > 0
+        expr: max by (job, check) (varve_health_findings{check!~"down|disk-failed|disk-hung|disk-slow|cut-off|no-majority|catching-up|unavailable|starting|clock-skew|kept-copies|leaderless|under-replicated|replica-failed|damaged|tier-failing|certificate-expiring"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
