@@ -12,6 +12,7 @@ from unittest import mock
 from common import TIMEOUT, make_consumer, make_producer, send
 from confluent_kafka import TopicPartition
 from stored import ADMIN_PASSWORD, JOBS, USER_PASSWORD, Stored, history, orders, site_of
+from varve_cluster import varve
 from varve_server import wait_until
 
 
@@ -62,7 +63,7 @@ def add_jobs(site, stored):
     site.produce("jobs", 0, [{"value": f"job {n}"} for n in range(JOBS)])
     if stored.has("0.4"):
         site.varve("queue create", "jobs", "--backoff", "30s")
-        site.varve("queue work", "jobs", "--max", JOBS, "--hide-password", "--",
+        site.varve("queue work", "jobs", "--max", JOBS, "--",
                    "sh", "-c", "exit $((VARVE_JOB_OFFSET % 2))")
     else:
         delay = ["share.redelivery.backoff.ms=30000"] if stored.has("0.3") else []
@@ -71,15 +72,33 @@ def add_jobs(site, stored):
                        check=True, timeout=TIMEOUT)
 
 
+def import_at_level_1(site):
+    """Release 0.4 imports a broker at that level, and can hold it there."""
+    first, *others = site.nodes
+    first.arguments = []
+    first.start().stop()
+    varve("node", "import", first.directory, first.peer, "--yes")
+    first.configure("--peers", first.peer)
+    for node in others:
+        node.configure("--join", first.peer)
+    for node in site.nodes:
+        node.settings["cluster.auto_upgrade"] = "false"
+        node.start()
+    wait_until(lambda: all(len(row["replicas"]) == 3
+                           for row in site.cluster.partitions("--internal")), "three voters")
+    site.cluster.wait_healthy()
+    assert "protocol level 1" in site.cluster.admin("node", "list").stdout
+
+
 def make(stored):
     with site_of(stored) as site:
         site.store.mkdir()
         (site.root / "keys").touch(0o600)
         (site.root / "keys").write_text(f"1 {bytes(range(32)).hex()}\n")
         if stored.kind == "level-1":
-            for node in site.nodes:
-                node.settings["cluster.auto_upgrade"] = "false"
-        site.start()
+            import_at_level_1(site)
+        else:
+            site.start()
         for add in (add_topics, add_user, add_history, add_orders):
             add(site)
         if stored.has("0.2"):
@@ -101,6 +120,5 @@ def make(stored):
 
 if __name__ == "__main__":
     release, *kinds = sys.argv[1:]
-    # Only 0.4 founds a cluster below its own level.
     for kind in kinds or ["stopped", "killed", "cluster"] + ["level-1"] * (release == "0.4"):
         make(Stored(release, kind))
