@@ -247,7 +247,7 @@ function(varve_install_package)
   write_basic_package_version_file(
     "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake"
     VERSION ${PROJECT_VERSION}
-    COMPATIBILITY AnyNewerVersion) # a release adds to the API and removes nothing
+    COMPATIBILITY AnyNewerVersion) # a release keeps what the last one's manual shows
   set(development development)
   if(VARVE_PACKAGE)
     set(development core_development)

@@ -70,7 +70,6 @@ class Entries(unittest.TestCase):
         listed = link.findall(PAGES["README.md"])
         internals = PAGES["internals/architecture.md"].split("## Further pages")[1]
         listed += ["internals/" + page for page in link.findall(internals)]
-        listed += ["operations/upgrade-old.md", "operations/changelog-old.md"]
         self.assertCountEqual(listed, PAGES.keys() - {"README.md"})
 
     def test_the_pages_that_the_sources_cite_exist(self):
