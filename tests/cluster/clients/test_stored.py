@@ -138,6 +138,10 @@ class EarlierReleases(unittest.TestCase):
         with self.opened("0.4", "level-1", HELD):
             self.site.cluster.wait_healthy()
 
+    def test_a_held_level_and_a_node_that_never_returns(self):
+        with self.opened("0.3", "cluster", HELD, absent=2):
+            self.assertEqual(self.events("restore_noted"), [])
+
     def test_a_node_of_the_first_release_that_never_returns(self):
         with self.opened("0.1", "cluster", absent=0):
             self.assertEqual(self.events("restore_noted"), [])

@@ -15,9 +15,8 @@ class TooOld(unittest.TestCase):
     def check_that_it_waits(self, node):
         node.command = NEW
         node.launch()
-        wait_until(lambda: "runs an earlier release" in node.log(), "the advice")
-        self.assertIn("stop all nodes and start them all with this release",
-                      node.events("node_waiting")[-1]["reason"])
+        reason = wait_until(lambda: node.events("node_waiting"), "the advice")[0]["reason"]
+        self.assertRegex(reason, "runs an earlier release.*start them all with this release")
         self.workload.wait_for_progress()
         self.assertEqual(node.events("ready"), [])
         node.stop()
