@@ -1,6 +1,6 @@
-"""The tools of $RELEASED and tar keep their bytes while a broker reuses its files.
+"""Readers and backups keep their bytes while a broker reuses its files, across an upgrade.
 
-The released broker also continues in such a file.
+Readers are upgraded before their writer, so the broker begins as $RELEASED.
 """
 
 import os
@@ -13,7 +13,7 @@ from contextlib import closing
 from common import create_topic, make_producer, read_all, send
 from varve_server import Server, wait_until
 
-RELEASED = os.environ["RELEASED"]
+NEW, RELEASED = os.environ["VARVE"], os.environ["RELEASED"]
 SEGMENT_BYTES = 2 << 20
 
 
@@ -23,13 +23,20 @@ def value_at(offset):
 
 class ReusedFiles(unittest.TestCase):
     def setUp(self):
-        self.server = self.enterContext(closing(Server({"disk.reuse_segments": "true"}))).start()
+        self.server = self.enterContext(closing(Server({"disk.reuse_segments": "true"})))
+        self.server.command = RELEASED
+        self.server.start()
         config = {"segment.bytes": str(SEGMENT_BYTES), "retention.bytes": str(3 * SEGMENT_BYTES)}
         create_topic(self.server.address, "t", 1, config)
         self.producer = make_producer(self.server.address, batch_size=50_000)
         self.end = 0
         self.produce(500)
         [self.log] = {one.parent for one in self.server.directory.glob("t*/0*.log")}
+
+    def restart_as(self, command):
+        self.server.stop()
+        self.server.command = command
+        self.server.start()
 
     def produce(self, count):
         values = [value_at(self.end + i) for i in range(count)]
@@ -56,7 +63,7 @@ class ReusedFiles(unittest.TestCase):
         return process
 
     def read(self, directory):
-        done = subprocess.run([RELEASED, "read", directory], capture_output=True, check=True)
+        done = subprocess.run([NEW, "read", directory], capture_output=True, check=True)
         return done.stdout.splitlines()
 
     def check_values(self, values, count_min):
@@ -65,7 +72,7 @@ class ReusedFiles(unittest.TestCase):
         self.assertTrue(values == [value_at(first + i) for i in range(len(values))])
 
     def test_a_reader(self):
-        reader = self.start(RELEASED, "read", self.log)
+        reader = self.start(NEW, "read", self.log)
         self.produce_until_reused(self.segments()[-1])
         self.check_values(reader.stdout.read().splitlines(), 7)
         self.assertNotRegex(reader.stderr.read().decode(), "corrupt|checksum|could not be read")
@@ -73,7 +80,7 @@ class ReusedFiles(unittest.TestCase):
 
     def test_verify_beside_the_writer(self):
         def verify():
-            return [subprocess.run([RELEASED, "verify", self.log], capture_output=True, text=True)
+            return [subprocess.run([NEW, "verify", self.log], capture_output=True, text=True)
                     for _ in range(20)]
 
         self.produce_until_reused(self.segments()[-1])
@@ -87,10 +94,12 @@ class ReusedFiles(unittest.TestCase):
         backup = self.server.root / "backup"
         subprocess.run([RELEASED, "backup", self.log, backup], capture_output=True, check=True)
         self.assertEqual(self.segments()[0].stat().st_nlink, 2)
+        self.restart_as(NEW)
         self.produce_until_reused(self.segments()[-1])
         self.check_values(self.read(backup), 500)
 
     def test_tar(self):
+        self.restart_as(NEW)
         first = self.segments()[0]
         before = first.read_bytes()
         tar = self.start("tar", "-c", "-C", self.log, first.name)
@@ -99,10 +108,9 @@ class ReusedFiles(unittest.TestCase):
             self.assertTrue(archive.extractfile(archive.next()).read() == before)
 
     def test_going_back_after_a_stop(self):
+        self.restart_as(NEW)
         self.produce_until_reused(self.segments()[-1])
-        self.server.stop()
-        self.server.command = RELEASED
-        self.server.start()
+        self.restart_as(RELEASED)
         self.produce(10)
         messages = read_all(self.server.address, "t", 1)
         self.check_values([one.value() for one in messages], 400)
