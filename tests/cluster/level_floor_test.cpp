@@ -82,8 +82,12 @@ TEST_CASE("floor: a majority raises a stored cluster to it, even if that is held
   nodes.open(1);
   CHECK(waits_for(nodes, 1, "a majority of its metadata voters must run this release; start"));
   nodes.start({1, 2});
-  CHECK(nodes.admin().versions().value().protocol_level == stream::protocol_level_floor);
   CHECK(all_values(nodes[1], "t") == numbered(0, 3));
+  // Only the minimum level of store_level() has kept the controller from raising it.
+  write_metadata(nodes, {put(ClusterRecord{nodes.size() + 1})});
+  CHECK(comes_true([&] {
+    return nodes.admin().versions().value().protocol_level == stream::protocol_level_floor;
+  }));
   nodes.start({3});
 }
 

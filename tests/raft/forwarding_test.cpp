@@ -45,7 +45,7 @@ TEST_CASE("forwarding: a leader that ignores the protocol gets no batch", "[raft
   Following follower;
   const auto answer = follower.append();
   follower.pass(700);
-  CHECK(fails_with(answer->value(), Errc::not_leader, {"second", "0.3"}));
+  CHECK(fails_with(answer->value(), Errc::not_leader, {"second", "does not reply"}));
   follower.grant_session();
   CHECK_FALSE(follower.script.last<Forward>(2));
 }

@@ -121,16 +121,15 @@ TEST_CASE("readers: a live user keeps its name, and a silent one loses it", "[ra
 TEST_CASE("readers: of two opens at the same time, one gets the name", "[raft][readers]") {
   Leading leader;
   Script& script = leader.script;
-  const auto opened = leader.open();
-  leader.reply(2);
   SECTION("this one") {
-    script.handle(3, ReaderReport{script.last<AskReader>(3).value().nonce});
+    const auto opened = leader.open();
     script.handle(2, AskReader{9, "w"});
     CHECK(opened.calls() == 0);
     CHECK(script.last<ReaderReport>(2).value().in_use);
   }
-  SECTION("the other, after it has replied") {
-    leader.open_elsewhere();
+  SECTION("the other, whose entry is not committed yet") {
+    script.handle(2, ChangeReader{.name = "w", .owner = 5});
+    const auto opened = leader.open();
     leader.commit();
     leader.reply(2, true);
     CHECK(fails_with(opened.get(), Errc::locked));
@@ -255,8 +254,7 @@ TEST_CASE("readers: reopening and idle commits add no entries", "[raft][readers]
   Leading leader;
   Script& script = leader.script;
   const auto first = leader.open();
-  leader.reply(2);
-  leader.reply(3);
+  leader.commit();
   REQUIRE(first.get());
   script.append("a");
   const auto commit = [&] {

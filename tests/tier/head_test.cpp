@@ -166,7 +166,7 @@ TEST_CASE("head: an archive without one gets its first, and keeps its objects", 
   Strings values = site.write("old", 60);
   site.stop();
   {
-    const Log log =
+    Log log =
         Log::open(site.folder(1), {.access = Access::read_only, .codecs = {stream::batch_codec()}})
             .value();
     tier::PushOptions options{.pin = ""};
