@@ -127,7 +127,6 @@ void ShareGroup::end_watches(Deferred& after) {
 
 void ShareGroup::locate(LocateShares request, Done<LocateShares::Reply> done, Deferred& after) {
   const std::uint64_t session = request.session.id;
-  locks_max_ = request.locks_max;
   wake_session(session, after);
   auto reply = positions(request);
   if (request.wait <= Millis(0) || reply.items != request.known)

@@ -80,7 +80,6 @@ class ShareGroup {
   std::map<ShareId, SharePartition> partitions_;
   ShareRetryRules rules_;
   std::int64_t waiting_max_ = rules_.waiting_max;
-  std::int64_t locks_max_ = INT64_MAX;
   // Of set_rules(). Records that one request releases share it, and so stay one stored range.
   Clock::time_point now_ = Clock::now();
   std::int64_t now_ms_ = context_.now_ms();
