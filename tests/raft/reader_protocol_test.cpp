@@ -74,6 +74,7 @@ TEST_CASE("readers: a message may end with an unknown field", "[raft][readers]")
   std::vector<std::byte> sent = encode_message(AskReader{1, "w"});
   sent.push_back(std::byte{7});
   CHECK(decode_message(sent).value().get<AskReader>().name == "w");
+  CHECK_FALSE(decode_message(sent, UnknownFields::refuse));
 }
 
 TEST_CASE("readers: late and repeated changes do nothing", "[raft][readers]") {

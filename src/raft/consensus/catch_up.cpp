@@ -27,7 +27,7 @@ Result<void> reset_log(ReplicaHost& host, ReplicaLog& log, const PersistentState
     const Offset end = std::min(log.end().offset, start.offset);
     return host.before_reset(log.committed(), end).and_then([&] { return log.restart(start); });
   };
-  const auto message = decode_message(first);
+  const auto message = decode_message(first, UnknownFields::refuse);
   const Fetched* const fetched = message ? message->get_if<Fetched>() : nullptr;
   if (fetched == nullptr || fetched->entries.empty()) return restart(state.point());
   std::vector<ReplicaEntry> entries;

@@ -27,7 +27,7 @@ Result<bool> adopt_installed_image(const ReplicaLog& log, PersistentState& state
   if (!start) return start.error();
   const auto staged = log.staged();
   if (!staged) return staged.error();
-  const auto message = decode_message(*staged);
+  const auto message = decode_message(*staged, UnknownFields::refuse);
   const Compacted* const image = message ? message->get_if<Compacted>() : nullptr;
   const bool entries_are_gone = start->index > state.index;
   if (image != nullptr && image->start.index > state.index &&

@@ -7,13 +7,13 @@ std::vector<std::byte> encode_message(Message message) {
   return message.visit([&](auto& one) { return Encoder::encode_all(kind, one); });
 }
 
-std::optional<Message> decode_message(Bytes bytes) {
+std::optional<Message> decode_message(Bytes bytes, UnknownFields unknown) {
   if (bytes.empty()) return std::nullopt;
   std::optional<Message> message(std::in_place);
   if (!message->reset_to(static_cast<std::size_t>(bytes[0]))) return std::nullopt;
   Decoder decoder(bytes.subspan(1));
   message->visit([&](auto& one) { decoder(one); });
-  if (!decoder.ok()) message.reset();
+  if (!(unknown == UnknownFields::skip ? decoder.ok() : decoder.done())) message.reset();
   return message;
 }
 

@@ -289,8 +289,11 @@ bool has_kind(Bytes bytes) noexcept {
 
 VARVE_EXPORT std::vector<std::byte> encode_message(Message message);
 
-// Nullopt if the bytes are no message. What it holds borrows from them. Unknown fields at its end are
-// skipped.
-VARVE_EXPORT std::optional<Message> decode_message(Bytes bytes);
+// Bytes after a message are added fields if a peer has sent it, and damage if it was stored.
+enum class UnknownFields : std::uint8_t { skip, refuse };
+
+// Nullopt if the bytes are no message. What it holds borrows from them.
+VARVE_EXPORT std::optional<Message> decode_message(Bytes bytes,
+                                                   UnknownFields unknown = UnknownFields::skip);
 
 }  // namespace varve::inline v0::raft
