@@ -27,9 +27,12 @@ struct GrownMessage {
   std::vector<GrownItem<level>> items{};
   std::string last{};
   bool is_urgent = false;
+  GrownItem<level> sixth{};  // added fields that have added fields
+  GrownItem<level> seventh{};
 
   void fields(auto& io) {
-    if (level >= 6) io.since(6, is_urgent);
+    if (level >= 6) io.since(6, is_urgent, sixth);
+    if (level >= 7) io.since(7, seventh);
     io(items, last);
   }
 };
@@ -37,7 +40,7 @@ struct GrownMessage {
 template <int level>
 stream::Buffer sent_at() {
   encoding::Encoder out;
-  out(GrownMessage<level>{{{1, "a", 10}, {2, "b", 20}}, "end", true});
+  out(GrownMessage<level>{{{1, "a", 10}, {2, "b", 20}}, "end", true, {6, "f", 60}, {7, "g", 70}});
   return out.take();
 }
 
@@ -53,6 +56,9 @@ void check_exchange() {
   CHECK(got.is_urgent == (common >= 6));
   CHECK(got.items[1].rack == (common >= 6 ? "b" : "none"));
   CHECK(got.items[1].bytes == (common >= 7 ? 20 : -1));
+  CHECK(got.sixth.rack == (common >= 6 ? "f" : "none"));
+  CHECK(got.sixth.bytes == (common >= 7 ? 60 : -1));
+  CHECK(got.seventh.rack == (common >= 7 ? "g" : "none"));
 }
 
 stream::Buffer with_one_more_field(stream::Buffer message) {

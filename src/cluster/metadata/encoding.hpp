@@ -38,12 +38,16 @@ class Encoder {
 
   // For the fields that a protocol level adds to a struct of a message, at any depth. They follow
   // the message in one section for each level, so a node that does not know them skips them.
-  // Stored records cannot have any.
+  // Within a field of the same or a later level, they are part of that field. Stored records cannot
+  // have any.
   template <class... T>
   void since(std::uint8_t level, const T&... values) {
+    if (level <= level_) return (*this)(values...);
+    const std::uint8_t outer = std::exchange(level_, level);
     out_.swap(sections_[level]);
     (*this)(values...);
     out_.swap(sections_[level]);
+    level_ = outer;
   }
 
   stream::Buffer take() {
@@ -88,6 +92,7 @@ class Encoder {
 
   stream::Buffer out_;
   std::map<std::uint8_t, stream::Buffer> sections_;
+  std::uint8_t level_ = 0;  // of the section in `out_`
 };
 
 // Allocates only for elements that are present. Decoded Bytes borrow from the input.
@@ -103,12 +108,15 @@ class Decoder {
   // See Encoder::since(). They keep their defaults if the sender does not know them.
   template <class... T>
   void since(std::uint8_t level, T&... values) {
+    if (level <= level_) return (*this)(values...);
     wants_sections_ = true;
     const auto section = sections_.find(level);
     if (section == sections_.end()) return;
+    const std::uint8_t outer = std::exchange(level_, level);
     std::swap(in_, section->second);
     (*this)(values...);
     std::swap(in_, section->second);
+    level_ = outer;
     if (!section->second.ok()) fail();
   }
 
@@ -190,6 +198,7 @@ class Decoder {
 
   stream::WireReader in_;
   std::map<std::uint8_t, stream::WireReader> sections_;
+  std::uint8_t level_ = 0;  // of the section in `in_`
   bool wants_sections_ = false;
 };
 
