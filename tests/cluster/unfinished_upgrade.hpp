@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "cluster/metadata/record_format.hpp"
 #include "cluster/node/cluster_node.hpp"
 #include "cluster/test_cluster.hpp"
 
@@ -19,8 +20,10 @@ inline bool store_level(stream::Broker& controller, const std::string& topic,
   Metadata metadata;
   REQUIRE(metadata.apply(table->scan(""), 0));
   // With the floor as the minimum, the running controller does not raise a lower level.
+  // The mark of a cluster that was new at level 1 may still be there, and must not defeat a hold.
   const Changes changes{
-      level, put(ClusterRecord{metadata.cluster()->next_node, stream::protocol_level_floor})};
+      level, put(ClusterRecord{metadata.cluster()->next_node, stream::protocol_level_floor}),
+      KeyValue{new_cluster_entry().key, encode_record()}};
   const auto written =
       stream::wait_for<Status>([&](const auto& done) { table->write(*leadership, changes, done); });
   return written.ok() && controller.create_topic(topic) && table->get(level.key) == level.value;

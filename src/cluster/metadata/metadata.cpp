@@ -95,7 +95,9 @@ KeyValue put(const ClusterRecord& cluster) {
 }
 KeyValue put(const LevelRecord& level) { return {std::string(level_key), encode_record(level)}; }
 
-KeyValue new_cluster_entry() { return {"new-cluster", encode_record()}; }
+KeyValue new_cluster_entry() {
+  return {"new-cluster", encode_record(LevelRecord{stream::protocol_level_floor})};
+}
 
 KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
 KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }

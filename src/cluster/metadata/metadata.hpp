@@ -82,6 +82,7 @@ VARVE_EXPORT KeyValue put(const NodeRecord& node);
 VARVE_EXPORT KeyValue put(const TopicRecord& topic);
 VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
 // In a new cluster whose nodes have not all reported their release. No node can hold it at the floor.
+// The value names that floor, because the key can outlast a raise of the level.
 VARVE_EXPORT KeyValue new_cluster_entry();
 KeyValue erase(const NodeRecord& node);
 Changes erase(const TopicRecord& topic);  // with its assignments

@@ -168,7 +168,8 @@ bool Controller::found() {
 bool Controller::is_new_cluster() const {
   if (core_.metadata->level() != stream::protocol_level_floor) return false;
   const auto table = replica_.table();
-  return table && table->get(new_cluster_entry().key);
+  const KeyValue entry = new_cluster_entry();
+  return table && table->get(entry.key) == entry.value;
 }
 
 // Returns true if it has begun to write the plan of a declared restore, which precedes all else.
@@ -215,11 +216,7 @@ bool Controller::raise_level_min() {
   ClusterRecord cluster = *core_.metadata->cluster();
   const std::uint32_t level = std::max(core_.metadata->level(), stream::protocol_level_floor);
   if (cluster.level_min >= level) return false;
-  Plan plan;
-  if (level > core_.metadata->level()) {
-    plan = Planner::raise_level(level);
-    plan.changes.push_back({new_cluster_entry().key});  // its nodes may hold it at the floor
-  }
+  Plan plan = level > core_.metadata->level() ? Planner::raise_level(level) : Plan();
   cluster.level_min = level;
   plan.changes.push_back(put(cluster));
   write(std::move(plan), nullptr);
