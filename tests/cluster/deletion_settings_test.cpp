@@ -3,6 +3,7 @@
 
 #include "cluster/golden_samples.hpp"
 #include "cluster/metadata/metadata.hpp"
+#include "cluster/metadata/record_format.hpp"
 #include "cluster/test_cluster.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_settings.hpp"
@@ -117,6 +118,14 @@ TEST_CASE("deletion settings: suspending compaction does not turn tiering on",
   CHECK_FALSE(settings.tiered);
 }
 
+TEST_CASE("deletion settings: a finding gives times with their units", "[cluster][settings]") {
+  const std::string key = "groups.offset_retention";
+  CHECK(setting_in_words(key, deletion_settings(stream::BrokerOptions()).at(key)) == "forever");
+  CHECK(setting_in_words(key, "604800000") == "7 days");
+  CHECK(setting_in_words("topics.defaults.retention.ms", "5000") == "5000");
+  CHECK(setting_in_words("disk.when_full", "refuse") == "refuse");
+}
+
 TEST_CASE("deletion settings: the stored values keep their encoding", "[cluster][settings]") {
   stream::BrokerOptions options{
       .topic_defaults = {{"retention.ms", " 5000"}, {"cleanup.policy", "delete,compact"}}};
@@ -126,9 +135,10 @@ TEST_CASE("deletion settings: the stored values keep their encoding", "[cluster]
   const DeletionSettings own = deletion_settings(options);
   const std::string value = encode_deletion_settings(own);
   check_golden({{std::string(deletion_settings_space), value},
-                {new_cluster_entry().key, new_cluster_entry().value.value()},
+                {new_cluster_entry().key, encode_record()},  // without a level
                 {std::string(stream::saved_level_key), put(LevelRecord{3}).value.value()}},
                "settings_v1.txt");
+  CHECK(new_cluster_entry().value == put(LevelRecord{stream::protocol_level_floor}).value);
   CHECK_FALSE(decode_deletion_settings("\2" + value.substr(1)));
   CHECK(
       find_overridden(own, {{2, {{"later", "1"}, {"topics.defaults.retention.ms", "x"}}}}).empty());

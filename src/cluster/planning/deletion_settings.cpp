@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/metadata/record_format.hpp"
+#include "stream/topic/deletion_warnings.hpp"
 #include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::cluster {
@@ -112,6 +113,14 @@ std::vector<OverriddenSetting> find_overridden(const DeletionSettings& own,
     if (setting.applied != value) all.push_back(std::move(setting));
   }
   return all;
+}
+
+std::string setting_in_words(std::string_view key, const std::string& value) {
+  const auto number = setting_number(value);
+  if (!number || key.starts_with(topic_defaults_key)) return value;  // those name their unit
+  const Millis time(*number);
+  const bool is_forever = key == offset_retention_key && time == stream::GroupLimits::forever;
+  return is_forever ? "forever" : stream::age_in_words(time);
 }
 
 stream::DeletionOverrides to_overrides(const std::vector<OverriddenSetting>& settings) {

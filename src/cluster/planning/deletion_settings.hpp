@@ -35,6 +35,8 @@ struct OverriddenSetting {
 // are ignored.
 VARVE_EXPORT std::vector<OverriddenSetting> find_overridden(
     const DeletionSettings& own, const std::map<NodeId, DeletionSettings>& others);
+// For messages: with a unit, unless the key has one.
+VARVE_EXPORT std::string setting_in_words(std::string_view key, const std::string& value);
 VARVE_EXPORT stream::DeletionOverrides to_overrides(const std::vector<OverriddenSetting>& settings);
 
 }  // namespace varve::inline v0::cluster

@@ -13,7 +13,8 @@ bool is_tighter_limit(Limit before, Limit after) {
   return after != Limit{} && (before == Limit{} || after < before);
 }
 
-// In the largest unit that is exact.
+}  // namespace
+
 std::string age_in_words(Millis age) {
   constexpr std::pair<std::int64_t, const char*> units[] = {
       {86'400'000, "day"}, {3'600'000, "hour"}, {60'000, "minute"}, {1000, "second"}};
@@ -22,8 +23,6 @@ std::string age_in_words(Millis age) {
       return fmt::format("{} {}{}", age.count() / length, unit, age.count() == length ? "" : "s");
   return fmt::format("{} ms", age.count());
 }
-
-}  // namespace
 
 std::vector<std::string> deletion_warnings(const TopicSettings& before,
                                            const TopicSettings& after) {

@@ -13,10 +13,11 @@ namespace {
 constexpr stream::Check settings_differ{"settings-differ", stream::Severity::warning};
 
 stream::Finding overridden_finding(const OverriddenSetting& one) {
+  const auto words = [&](const std::string& value) { return setting_in_words(one.key, value); };
   return {settings_differ,
           fmt::format("its {} is '{}', but that of node {} is '{}'; the cluster applies '{}', "
                       "which keeps more",
-                      one.key, one.own, one.node, one.theirs, one.applied),
+                      one.key, words(one.own), one.node, words(one.theirs), words(one.applied)),
           fmt::format("restart the nodes with the same {}", one.key)};
 }
 
