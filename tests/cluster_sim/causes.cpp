@@ -80,8 +80,7 @@ const std::map<std::string_view, unsigned> causes_of_events{
     {"producer_snapshot_failed", cause::io_error},
     {"replica_failed", cause::io_error | cause::damage},
     {"replication_failed", cause::io_error | cause::damage},
-    {"table_failed", cause::io_error},
-    {"marker_conflict", 0}};
+    {"table_failed", cause::io_error}};
 
 // Only a read finds what they have done.
 const std::set<std::string_view> lasting_actions{"damage_file", "fail_disk", "lose_objects"};

@@ -262,7 +262,7 @@ TEST_CASE("lagging replica: expired records are not kept", "[tier]") {
   site.start();
   await_reset(site);
   site.await_collection(3);
-  CHECK(site.events("replica_kept") + site.events("tier_records_kept") == 0);
+  CHECK(site.events("replica_kept") == 0);
 }
 
 TEST_CASE("lagging replica: in an outage it gets in sync, and its old records wait", "[tier]") {

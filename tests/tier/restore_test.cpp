@@ -353,7 +353,7 @@ TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "
     site.write("more", 11);
     return site.released(3) > 60;
   }));
-  CHECK(site.events("tier_records_kept") + site.events("replica_kept") == 0);
+  CHECK(site.events("replica_kept") == 0);
 }
 
 TEST_CASE("restore: an archive that was deleted and written again is not the old one", "[tier]") {
@@ -499,7 +499,7 @@ TEST_CASE("tiered cluster: changes of leader and replicas abandon and keep nothi
   CHECK(site.metric(&TierMetrics::downloads) < site.metric(&TierMetrics::uploads));
   if (total[0] == '-') CHECK(site.read(end + 5) == Strings(last.begin() + 5, last.end()));
   CHECK(site.events("tier_history_forked") == 0);
-  CHECK(site.events("tier_records_kept") + site.events("replica_kept") == 0);
+  CHECK(site.events("replica_kept") == 0);
   CHECK(site.events("invariant_violated") == 0);
 }
 

@@ -52,7 +52,7 @@ minReadySeconds: 30
 # How long a deleted pod keeps running while its partitions cannot do without it.
 stopWaitSeconds: 86400
 
-# false: a new image can be rolled back until you run "varve node finish-upgrade". Needs varve 0.4.
+# false: a new image can be rolled back until you run "varve node finish-upgrade".
 autoUpgrade: true
 
 operator:
