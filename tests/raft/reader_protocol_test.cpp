@@ -75,6 +75,11 @@ TEST_CASE("readers: a message may end with an unknown field", "[raft][readers]")
   sent.push_back(std::byte{7});
   CHECK(decode_message(sent).value().get<AskReader>().name == "w");
   CHECK_FALSE(decode_message(sent, UnknownFields::refuse));
+
+  sent = encode(ReadReceipt{.bytes = 5});
+  sent.push_back(std::byte{7});
+  CHECK(decode_known<ReadReceipt>(sent).value().bytes == 5);
+  CHECK_FALSE(decode_known<ReadReceipt>(Bytes(sent).first(sent.size() - 2)));
 }
 
 TEST_CASE("readers: late and repeated changes do nothing", "[raft][readers]") {

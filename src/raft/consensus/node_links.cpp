@@ -48,7 +48,7 @@ void NodeLinks::receive(const std::string& address, Bytes message) {
   Pulse pulse;
   Decoder decoder(message);
   decoder(pulse);
-  if (!decoder.done() || pulse.version != Pulse::current_version) return;
+  if (!decoder.ok() || pulse.version != Pulse::current_version) return;
   Link& link = link_to(address);
   if (pulse.needed) link.asked_until_ms = linger_until_ms();
   if (pulse.stamp.session != link.own.peer_session) {

@@ -283,11 +283,11 @@ void Group::handle(const std::string& address, const Envelope& envelope, Bytes p
     if (origin_.accepts(address, envelope.to)) receive(address, envelope, payload);
     tell_changes();
   } else if (envelope.kind == Kind::meet) {
-    if (const auto meet = decode_whole<Meet>(payload)) origin_.meet(address, *meet);
+    if (const auto meet = decode_known<Meet>(payload)) origin_.meet(address, *meet);
   } else if (envelope.kind == Kind::join) {
-    if (const auto join = decode_whole<Join>(payload)) members_.handle_join(address, *join);
+    if (const auto join = decode_known<Join>(payload)) members_.handle_join(address, *join);
   } else if (envelope.kind == Kind::leader) {
-    if (const auto leader = decode_whole<Leader>(payload)) origin_.ask_leader(*leader);
+    if (const auto leader = decode_known<Leader>(payload)) origin_.ask_leader(*leader);
   }
 }
 

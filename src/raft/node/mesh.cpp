@@ -287,7 +287,7 @@ void Mesh::greet_peer(const std::string& address,
       [this, address, weak = std::weak_ptr(connection), sender = std::weak_ptr(peer.sender)](
           Bytes envelope, Bytes payload) {
         if (decode_whole<Envelope>(envelope).value_or(Envelope()).kind == Kind::receipt) {
-          const auto receipt = decode_whole<ReadReceipt>(payload);
+          const auto receipt = decode_known<ReadReceipt>(payload);
           const auto current = sender.lock();
           if (!receipt || receipt->version != ReadReceipt::current_version || !current) return;
           note_saturation(address, *receipt);

@@ -156,4 +156,13 @@ std::optional<Message> decode_whole(Bytes payload) {
   return decoder.done() ? std::optional(std::move(message)) : std::nullopt;
 }
 
+// For a message from another node, which may end with fields that a later release has added.
+template <class Message>
+std::optional<Message> decode_known(Bytes payload) {
+  Message message;
+  Decoder decoder(payload);
+  decoder(message);
+  return decoder.ok() ? std::optional(std::move(message)) : std::nullopt;
+}
+
 }  // namespace varve::inline v0::raft

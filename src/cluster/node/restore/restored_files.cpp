@@ -48,9 +48,11 @@ Result<Changes> read_closed_table(stream::Context& broker, ReplicaCopy& copy,
 
 }  // namespace
 
-Metadata peek_metadata(NodeCore& core) {
+Result<Metadata> peek_metadata(NodeCore& core) {
   ReplicaCopy copy{.group = metadata_group, .index = 1};
-  Changes stored = read_closed_table(core.broker, copy, "").value_or(Changes());
+  auto read = read_closed_table(core.broker, copy, "");
+  if (!read && detail::is_transient(read.error())) return read.error();
+  Changes stored = std::move(read).value_or(Changes());
   Metadata found;
   const bool is_known =
       found.apply(with_current_addresses(std::move(stored), core.identity.relocation), 0)

@@ -11,8 +11,9 @@ struct DirectorySurvey {
   bool is_restoring = false;  // the restore's name is new to this directory
 };
 
-// With uncommitted entries; empty if it cannot be read. Unlike the others, this changes no file.
-Metadata peek_metadata(NodeCore& core);
+// With uncommitted entries; empty if it is unreadable, and an error if that may pass. Unlike the
+// others, this changes no file.
+Result<Metadata> peek_metadata(NodeCore& core);
 
 // Damage is no error: such a copy has the index 0.
 Result<DirectorySurvey> survey_directory(NodeCore& core, const Identity& identity);

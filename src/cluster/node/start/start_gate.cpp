@@ -15,8 +15,8 @@ namespace varve::inline v0::cluster {
 
 Result<bool> StartGate::open() {
   if (!core_.identity.is_member()) return false;
-  if (Metadata stored = peek_metadata(core_);
-      stored.cluster() && stored.level() < stream::protocol_level_floor)
+  VARVE_TRY_ASSIGN(Metadata stored, peek_metadata(core_));
+  if (stored.cluster() && stored.level() < stream::protocol_level_floor)
     below_floor_ = std::move(stored);
   VARVE_TRY(survey());
   if (!below_floor_ && !own_) return false;
