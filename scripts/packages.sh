@@ -12,7 +12,7 @@ build_packages=("${core_packages[@]}" pkg-config libfmt-dev libcli11-dev
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
   libcurl4-openssl-dev libpugixml-dev libisal-dev libre2-dev libspdlog-dev librdkafka-dev "$boost_package"
   libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
-test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
+test_packages=(btrfs-progs e2fsprogs xfsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard python3-jwt python3-cryptography
   python3-grpcio python3-protobuf groff-base zsh doxygen

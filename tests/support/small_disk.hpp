@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "support/storage_files.hpp"
 #include "varve/forwarding_storage.hpp"
 
 namespace varve::test {
@@ -32,18 +33,39 @@ class SmallDisk final : public ForwardingStorage {
     const std::lock_guard lock(mutex_);
     ballast_ = capacity_ - std::min(capacity_, std::max(used_, left_bytes / block_bytes));
   }
+  // Like fill(), but it also takes the first `debt_bytes` that the log frees, and until empty() no
+  // file can be created without a free block. So a file that was just deleted cannot be created
+  // again, as on XFS, or on an ext4 where root has used its reserve.
+  void overdraw(std::uint64_t debt_bytes, std::uint64_t left_bytes = 0) {
+    const std::lock_guard lock(mutex_);
+    const std::uint64_t kept = used_ - std::min(used_, debt_bytes / block_bytes);
+    ballast_ = capacity_ - std::min(capacity_, std::max(kept, left_bytes / block_bytes));
+    is_overdrawn_ = true;
+  }
   void empty() {
     const std::lock_guard lock(mutex_);
     ballast_ = 0;
+    is_overdrawn_ = false;
+  }
+
+  // Frees every block of zeros, as a copy with `cp --sparse=always` does. No file may be open.
+  void make_sparse() {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, content] : copy_files(*this))
+      for (std::size_t at = 0; at + block_bytes <= content.size(); at += block_bytes)
+        if (text(content).substr(at, block_bytes).find_first_not_of('\0') == std::string::npos)
+          node(name)->give_back(at, at + block_bytes);
   }
 
   std::optional<std::uint64_t> available_bytes() const noexcept override {
     const std::lock_guard lock(mutex_);
-    return (capacity_ - ballast_ - used_) * block_bytes;
+    return free_blocks() * block_bytes;
   }
 
   Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
     const std::lock_guard lock(mutex_);
+    if (mode == OpenMode::create && is_overdrawn_ && free_blocks() == 0 && !stat(name))
+      return Error(Errc::no_space, "the small disk has no room for a new file");
     auto file = ForwardingStorage::open(name, mode);
     if (!file) return file;
     if (mode == OpenMode::create) node(name)->give_back(0);
@@ -75,7 +97,7 @@ class SmallDisk final : public ForwardingStorage {
       std::set<std::uint64_t> missing;
       for (std::uint64_t block = begin / block_bytes; block * block_bytes < end; ++block)
         if (!blocks_.contains(block)) missing.insert(block);
-      if (missing.size() > disk_.capacity_ - disk_.ballast_ - disk_.used_)
+      if (missing.size() > disk_.free_blocks())
         return Error(Errc::no_space, "the small disk is full");
       disk_.used_ += missing.size();
       blocks_.merge(missing);
@@ -114,7 +136,7 @@ class SmallDisk final : public ForwardingStorage {
   class File final : public ForwardingFile {
    public:
     File(std::unique_ptr<StorageFile> inner, std::shared_ptr<Node> of)
-        : ForwardingFile(std::move(inner)), node_(std::move(of)) {}
+        : File(*inner, inner, std::move(of)) {}
     Result<void> write_at(Position position, Bytes data) override {
       const auto taken = node_->take(position.value, position.value + data.size());
       return taken ? ForwardingFile::write_at(position, data) : taken;
@@ -135,6 +157,16 @@ class SmallDisk final : public ForwardingStorage {
       if (resized) node_->give_back(size);
       return resized;
     }
+    Result<bool> resize_if_exclusive(std::uint64_t size) override {
+      auto resized = inner_.resize_if_exclusive(size);
+      if (resized.value_or(false)) node_->give_back(size);
+      return resized;
+    }
+    Result<void> erase(Position begin, Position end) override {
+      auto erased = inner_.erase(begin, end);
+      if (erased) node_->give_back(begin.value, end.value);
+      return erased;
+    }
     Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override {
       auto mapping = ForwardingFile::map(size, mode);
       if (!mapping) return mapping;
@@ -142,8 +174,16 @@ class SmallDisk final : public ForwardingStorage {
     }
 
    private:
+    File(StorageFile& file, std::unique_ptr<StorageFile>& owner, std::shared_ptr<Node> of)
+        : ForwardingFile(std::move(owner)), inner_(file), node_(std::move(of)) {}
+
+    StorageFile& inner_;
     std::shared_ptr<Node> node_;
   };
+
+  std::uint64_t free_blocks() const noexcept {
+    return capacity_ - std::min(capacity_, ballast_ + used_);
+  }
 
   std::shared_ptr<Node> node(std::string_view name) {
     std::shared_ptr<Node>& found = nodes_[std::string(name)];
@@ -155,6 +195,7 @@ class SmallDisk final : public ForwardingStorage {
   std::uint64_t capacity_;  // these three in blocks
   std::uint64_t used_ = 0;
   std::uint64_t ballast_ = 0;
+  bool is_overdrawn_ = false;
   std::map<std::string, std::shared_ptr<Node>> nodes_;
 };
 
