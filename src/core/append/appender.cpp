@@ -34,12 +34,6 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
   versions.on_no_space([this] { free_unused_files(); });
 }
 
-void Appender::on_work(std::function<void()> ahead, std::function<void()> chores) {
-  const std::lock_guard lock(mutex_);
-  call_ahead_ = std::move(ahead);
-  call_chores_ = std::move(chores);
-}
-
 // ---- append ------------------------------------------------------------------------------------
 
 // Whether there is an open frame that takes the records as it is, as for nearly every append.
@@ -241,7 +235,7 @@ Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t c
 // lock.
 void Appender::note_first_append() noexcept {
   first_append_ms_ = now_ms_;
-  if (core_->policies.roll_age().count() != 0 && call_chores_) call_chores_();
+  if (core_->policies.roll_age().count() != 0) core_->tasks.wake(Work::maintain);
 }
 
 [[gnu::noinline]] Error Appender::fail_not_stored() {
@@ -270,16 +264,15 @@ void Appender::tick_clock(Ack ack) noexcept {
 // The caller holds mutex_.
 [[gnu::noinline]] Result<void> Appender::check_files() {
   auto checked = files_.check(active_ ? active_->shared_file().get() : nullptr);
-  if (files_.take_sealed_request() && call_chores_) call_chores_();
+  if (files_.take_sealed_request()) core_->tasks.wake(Work::maintain);
   return checked;
 }
 
 [[gnu::noinline]] void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
   timestamp_ms_ = default_timestamp(now_ms_, clock_ms);
   // Maintenance logs the warning, because no logger may be called under this lock.
-  if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_ &&
-      call_chores_)
-    call_chores_();
+  if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_)
+    core_->tasks.wake(Work::maintain);
 }
 
 Result<void> Appender::check_offsets(std::uint64_t count) const {

@@ -126,19 +126,12 @@ class Appender final : FlushSource {
 
   // ---- for the background ----
 
-  // Sets what is called when there is something to prepare, and when there is something to record
-  // or to flush. Neither must call back.
-  void on_work(std::function<void()> ahead, std::function<void()> chores);
-
-  // Sets what is called when take_unwritten() has something. It must not call back.
-  void on_unwritten(std::function<void()> call);
   // Returns each part once, and only of a log whose WritePlan asks for that.
   Unwritten take_unwritten(std::uint64_t bytes_max) noexcept;
 
   // Gets the disk space that an append of that size needs, but appends nothing.
   Result<void> reserve_append(std::uint64_t bytes);
 
-  void wake_maintenance() override;
   FileWatch& file_watch() noexcept { return files_; }
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
@@ -248,9 +241,6 @@ class Appender final : FlushSource {
   std::atomic<std::uint64_t> written_bytes_min_;  // of that plan, for those without the lock
   Asked asked_;
   bool sync_noticed_ = false;  // since the last flush
-  std::function<void()> call_ahead_;
-  std::function<void()> call_chores_;
-  std::function<void()> call_write_out_;
   FileWatch files_{*core_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_

@@ -10,28 +10,24 @@ namespace varve::inline v0::detail {
 // Tells the background, once, when the active segment will soon want something.
 [[gnu::noinline]] void Appender::notice_work() noexcept {
   if (JournalMember* const member = flusher_.member()) member->note_append();
-  if (!call_chores_) return;
+  Tasks& tasks = core_->tasks;
+  if (!tasks.has_threads()) return;
   // The background reserves space for the manifest as the segment grows, and then the next segment.
   const std::uint64_t position = active_->position().value;
   const std::uint64_t size = std::bit_floor(position);
   bool ahead = std::exchange(asked_.size, size) != size;
   if (!asked_.spare && wants_spare()) asked_.spare = ahead = true;
-  if (ahead) call_ahead_();
-  if (call_write_out_ && !asked_.write_out && unwritten_bytes() != 0) {
+  if (ahead) tasks.wake(Work::prepare);
+  if (plan_.writes_out && !asked_.write_out && unwritten_bytes() != 0) {
     asked_.write_out = true;
-    call_write_out_();
+    tasks.wake(Work::write_out);
   }
   if (!has_policy_) return;
   const std::uint64_t every = core_->options.sync.every_bytes;
   bool sync = every != 0 && unsynced_bytes() >= every;
   // From the first record that is not durable on, time counts. A log that is idle wakes nobody.
   if (!sync_noticed_ && core_->options.sync.every.count() > 0) sync_noticed_ = sync = true;
-  if (sync) call_chores_();
-}
-
-void Appender::on_unwritten(std::function<void()> call) {
-  const std::lock_guard lock(mutex_);
-  call_write_out_ = std::move(call);
+  if (sync) tasks.wake(Work::maintain);
 }
 
 std::uint64_t Appender::unwritten_begin() const noexcept {
@@ -60,11 +56,6 @@ Unwritten Appender::take_unwritten(std::uint64_t bytes_max) noexcept {
   asked_.written_out = begin.value + bytes;
   asked_.write_out = unwritten_bytes() != 0;
   return {active_->shared_file(), begin, begin + bytes, asked_.write_out};
-}
-
-void Appender::wake_maintenance() {
-  const std::lock_guard lock(mutex_);
-  if (call_chores_) call_chores_();
 }
 
 bool Appender::wants_sync() const {

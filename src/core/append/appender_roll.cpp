@@ -23,7 +23,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
   CurrentVersion::Roll draft(core_->current);
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
   publish_active(install(std::move(next)), view, draft);
-  if (call_chores_) call_chores_();
+  core_->tasks.wake(Work::maintain);
   return check_open();
 }
 

@@ -73,7 +73,7 @@ void Appender::ask_ahead(std::uint64_t reach) noexcept {
   if (ready >= std::min(reach + plan_.ahead_bytes_min, active_->capacity())) return;
   asked_.pages_until = std::min(reach + plan_.ahead_bytes, active_->capacity());
   asked_.pages = plan_.pages;
-  if (std::exchange(asked_.pages_from, ready) != ready && call_ahead_) call_ahead_();
+  if (std::exchange(asked_.pages_from, ready) != ready) core_->tasks.wake(Work::prepare);
 }
 
 Result<void> Appender::make_ready() {

@@ -16,22 +16,15 @@ struct WriteOut::Line {
   std::chrono::steady_clock::time_point next_turn{};
 };
 
-WriteOut::WriteOut(LogCore& core, Appender& appender, BackgroundThread& thread)
-    : core_(core),
-      appender_(appender),
-      line_(per_process<Line>()),
-      task_(thread.add([this] { return run(); })) {
-  appender_.on_unwritten([this] { task_->notify(); });
+WriteOut::WriteOut(LogCore& core, Appender& appender)
+    : core_(core), appender_(appender), line_(per_process<Line>()) {
+  core_.tasks.add(Work::write_out, [this](Deadline& next) { next = run(); });
 }
 
 WriteOut::~WriteOut() {
-  appender_.on_unwritten(nullptr);
-  {
-    const std::lock_guard lock(line_.mutex);
-    stopped_ = true;
-    leave_line();
-  }
-  task_.reset();
+  core_.tasks.stop(Work::write_out);
+  const std::lock_guard lock(line_.mutex);
+  leave_line();
 }
 
 Deadline WriteOut::run() {
@@ -41,7 +34,6 @@ Deadline WriteOut::run() {
   constexpr std::chrono::nanoseconds rest_max = std::chrono::milliseconds(100);
 
   std::unique_lock lock(line_.mutex);
-  if (stopped_) return std::nullopt;
   line_.logs.splice(line_.logs.end(), unused_);
   if (line_.logs.front() != this) return std::nullopt;
   const Clock::time_point begin = Clock::now();
@@ -74,7 +66,7 @@ void WriteOut::write(const Unwritten& piece) {
     written = Error(std::make_error_code(std::errc::not_enough_memory));
   if (written) return;
   core_.fail(written.error());
-  appender_.wake_maintenance();  // which tells the observers
+  core_.tasks.wake(Work::maintain);  // which tells the observers
 }
 
 // The caller holds the line's mutex.
@@ -82,7 +74,7 @@ void WriteOut::leave_line() noexcept {
   if (!unused_.empty()) return;
   const bool was_first = node_ == line_.logs.begin();
   unused_.splice(unused_.end(), line_.logs, node_);
-  if (was_first && !line_.logs.empty()) line_.logs.front()->task_->notify();
+  if (was_first && !line_.logs.empty()) line_.logs.front()->core_.tasks.wake(Work::write_out);
 }
 
 }  // namespace varve::inline v0::detail

@@ -5,10 +5,8 @@
 
 #include <cstdint>
 #include <list>
-#include <memory>
 
 #include "append/appender.hpp"
-#include "runtime/background_thread.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -16,8 +14,8 @@ namespace varve::inline v0::detail {
 // disk gets fewer pieces, and leaves the rest to the next sync. Nothing becomes durable by this.
 class WriteOut {
  public:
-  // Runs on `thread` until it is destroyed. It calls no observer. All references outlive it.
-  WriteOut(LogCore& core, Appender& appender, BackgroundThread& thread);
+  // Runs as Work::write_out until it is destroyed. It calls no observer. All references outlive it.
+  WriteOut(LogCore& core, Appender& appender);
   WriteOut(const WriteOut&) = delete;
   WriteOut& operator=(const WriteOut&) = delete;
   ~WriteOut();
@@ -36,9 +34,6 @@ class WriteOut {
   // Under the line's mutex.
   std::list<WriteOut*> unused_{this};  // its node, while that is not in the line
   const std::list<WriteOut*>::iterator node_ = unused_.begin();
-  bool stopped_ = false;
-
-  std::unique_ptr<BackgroundThread::Registration> task_;
 };
 
 }  // namespace varve::inline v0::detail

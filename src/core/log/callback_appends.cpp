@@ -12,34 +12,31 @@
 namespace varve::inline v0::detail {
 
 CallbackAppends::CallbackAppends(LogCore& core, LogFlusher& flusher, Writer writer,
-                                 std::shared_ptr<BackgroundThread> thread,
+
                                  std::weak_ptr<void> owner)
     : core_(core),
       writer_(std::move(writer)),
-      thread_(std::move(thread)),
       owner_(std::move(owner)),
       shares_syncs_(!core.replicated && flusher.member() != nullptr),
-      queue_(
-          core, flusher,
-          [this](Request& one, std::span<const Record> records) { write_request(one, records); }),
-      may_start_task_(thread_ != nullptr) {}
+      queue_(core, flusher, [this](Request& one, std::span<const Record> records) {
+        write_request(one, records);
+      }) {}
 
 Result<void> CallbackAppends::add(const MeasuredBatch& batch, Requests& request) {
-  start_task();
-  // Also makes a handler that destroys the log wait for this call.
-  const std::lock_guard lock(task_mutex_);
+  VARVE_TRY(start_task());
+  const std::lock_guard lock(adding_);
   VARVE_TRY_ASSIGN(const bool needs_run, queue_.add(batch, request));
-  if (needs_run && task_) task_->notify();
+  if (needs_run) core_.tasks.wake(Work::complete);
   return {};
 }
 
 void CallbackAppends::add_submission(OffsetRange offsets, Requests& request) noexcept {
-  if (queue_.add_submission(offsets, request)) wake_task();
+  if (queue_.add_submission(offsets, request)) core_.tasks.wake(Work::complete);
 }
 
 Result<void> CallbackAppends::add_sync(Offset end, Requests& request) {
   VARVE_TRY_ASSIGN(const bool needs_run, queue_.add_sync(end, request));
-  if (needs_run) wake_task();
+  if (needs_run) core_.tasks.wake(Work::complete);
   return {};
 }
 
@@ -71,15 +68,11 @@ void CallbackAppends::close() {
 // ---- the task ----------------------------------------------------------------------------------
 
 // A task of its own, so that acknowledgements do not wait for retention or for a manifest update.
-void CallbackAppends::start_task() {
-  if (!may_start_task_.load()) return;
-  const std::lock_guard lock(task_mutex_);
-  if (!may_start_task_.load()) return;
-  task_ = thread_->add([this] {
-    const auto alive = owner_.lock();
-    return take_turn();
-  });
-  may_start_task_.store(false);
+Result<void> CallbackAppends::start_task() {
+  if (has_task_.load()) return {};
+  VARVE_TRY(core_.tasks.start(Work::complete, [this](Deadline& next) { next = take_turn(); }));
+  has_task_.store(true);
+  return {};
 }
 
 // With a journal, the task syncs in its next turn, after all other ready logs have written. The
@@ -95,20 +88,10 @@ Deadline CallbackAppends::take_turn() noexcept {
   return std::nullopt;
 }
 
-void CallbackAppends::wake_task() noexcept {
-  const std::lock_guard lock(task_mutex_);
-  if (task_) task_->notify();
-}
-
 void CallbackAppends::stop_task() noexcept {
   if (queue_.writes_here()) return;  // an observer has called exit(); the task waits for it
-  std::unique_ptr<BackgroundThread::Registration> task;
-  {
-    const std::lock_guard lock(task_mutex_);
-    may_start_task_.store(false);
-    task.swap(task_);
-  }
-  task.reset();  // waits for the task, whose handlers may take the lock
+  { const std::lock_guard in_progress(adding_); }
+  core_.tasks.stop(Work::complete);
 }
 
 // ---- replicas ----------------------------------------------------------------------------------
@@ -131,7 +114,7 @@ void CallbackAppends::finish_proposal(Request& request, Result<OffsetRange> rang
   else if (request.ack != Ack::os)
     core_.counters.durable_append_time.add(std::chrono::steady_clock::now() - request.called);
   queue_.finish(request, std::move(range));
-  wake_task();
+  core_.tasks.wake(Work::complete);
 }
 
 // The Replicator stores the entries through ReplicaWriter, on this replica as on the others.
@@ -192,7 +175,7 @@ Result<void> CallbackAppends::await_replicator(Offset needed, Visible visible,
 void CallbackAppends::stop_replicator() {
   if (replicator_stopped_) return;
   // Otherwise the task writes them: Replicator::append_async may block until stop().
-  if (!thread_ || queue_.runs_here()) write();
+  if (!core_.tasks.has_threads() || queue_.runs_here()) write();
   (void)guarded([this] { queue_.await_results(deadline_after(std::chrono::seconds(2))); });
   replicator_stopped_ = true;
   core_.options.replicator->stop();

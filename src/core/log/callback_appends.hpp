@@ -8,7 +8,6 @@
 #include <mutex>
 #include <span>
 
-#include "runtime/background_thread.hpp"
 #include "varve/detail/append/completion_queue.hpp"
 #include "varve/detail/append/pending_submits.hpp"
 
@@ -29,16 +28,15 @@ class CallbackAppends {
         propose;
   };
 
-  // `thread` is null with Background::manual. `owner` is locked around work that calls the
+  // `owner` is locked around work that calls the
   // application, which may destroy the Log.
-  CallbackAppends(LogCore& core, LogFlusher& flusher, Writer writer,
-                  std::shared_ptr<BackgroundThread> thread, std::weak_ptr<void> owner);
+  CallbackAppends(LogCore& core, LogFlusher& flusher, Writer writer, std::weak_ptr<void> owner);
 
   // Queues a call of append_async. See CompletionQueue::add.
   Result<void> add(const MeasuredBatch& batch, Requests& request);
 
-  // Queues a call of submit. The caller runs start_task() before it appends, because that may throw.
-  void start_task();
+  // Queues a call of submit. The caller runs start_task() before it appends, because that may fail.
+  Result<void> start_task();
   void add_submission(OffsetRange offsets, Requests& request) noexcept;
 
   // Queues a call of sync_async, also after start_task(). See CompletionQueue::add_sync.
@@ -66,7 +64,6 @@ class CallbackAppends {
 
  private:
   Deadline take_turn() noexcept;
-  void wake_task() noexcept;
   void write_request(Request& request, std::span<const Record> records) noexcept;
   Result<void> propose(Request& request, std::span<const Record> records);
   void finish_proposal(Request& request, Result<OffsetRange> range) noexcept;
@@ -74,16 +71,14 @@ class CallbackAppends {
 
   LogCore& core_;
   const Writer writer_;
-  const std::shared_ptr<BackgroundThread> thread_;
   const std::weak_ptr<void> owner_;
   const bool shares_syncs_;
   CompletionQueue queue_;
   PendingSubmits pending_submits_;
   std::atomic<bool> replicator_stopped_{false};
 
-  std::mutex task_mutex_;  // taken before the queue's lock; never held during I/O
-  std::atomic<bool> may_start_task_;
-  std::unique_ptr<BackgroundThread::Registration> task_;
+  std::atomic<bool> has_task_{false};
+  std::mutex adding_;  // makes a handler that destroys the log wait for add()
 };
 
 }  // namespace varve::inline v0::detail

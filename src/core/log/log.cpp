@@ -105,7 +105,8 @@ Result<CompactionReport> Log::compact(const CompactOptions& options) {
   VARVE_TRY(impl.report_failure(log.sealer.seal_rolled()));
   auto report = log.cleaner.compact(options);
   // It may have found tombstones.
-  if (log.core.policies.compaction_or_defaults().expire_when_idle) log.sealer.wake_compaction();
+  if (log.core.policies.compaction_or_defaults().expire_when_idle)
+    log.core.tasks.wake(Work::compact);
   return impl.report_failure(std::move(report));
 }
 

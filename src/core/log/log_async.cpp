@@ -23,7 +23,7 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
   VARVE_TRY(log.check_writable());
   // Otherwise this thread may be the one that has to make room: logs share their threads.
   const bool waits = options.room_timeout.count() > 0 && thread_role() == ThreadRole::application &&
-                     log.core->options.background == Background::thread && !log.works_here();
+                     log.core->options.background == Background::thread && !log.in_callback();
   const Deadline deadline = waits ? deadline_after(options.room_timeout) : Deadline();
   CallbackAppends::Requests request;
   request.push_back({options.ack.value_or(log.replica ? Ack::quorum : Ack::disk),
@@ -81,7 +81,7 @@ Result<void> Log::Impl::submit(std::span<const FrameBody> frames, Offset expecte
   if (ack != Ack::os || done) request.push_back({ack, std::chrono::steady_clock::now()});
   const std::lock_guard submitting(control);
   VARVE_TRY(check_open());
-  if (!request.empty()) callbacks->start_task();
+  if (!request.empty()) VARVE_TRY(callbacks->start_task());
   OffsetRange offsets{expected_end, expected_end};
   // Also after an exception, the batches that were appended must get their sync.
   Result<void> appended = Error(std::make_error_code(std::errc::not_enough_memory));

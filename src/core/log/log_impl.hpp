@@ -45,18 +45,9 @@ struct Log::Impl {
   std::unique_ptr<detail::LogEditor> editor{};
   std::unique_ptr<detail::Maintenance> maintenance{};
   std::unique_ptr<detail::ReplicaWriter> replica{};  // null: the log is on its own
-  struct Helper {
-    std::shared_ptr<detail::BackgroundThread> thread{};
-    std::unique_ptr<detail::BackgroundThread::Registration> place{};
-  };
-  Helper ahead{};     // prepares what appends will need
-  Helper recorder{};  // records and flushes, which waits for the medium
-  Helper freer{};     // frees disk space in steps, on the recorder's thread
-  Helper compactor{};
-  Helper unmapper{};  // closes idle segments, also of a read-only log; see wake_unmapper()
-  std::optional<detail::WriteOut> write_out{};  // on the recorder's thread
+  std::optional<detail::WriteOut> write_out{};
   std::optional<detail::CallbackAppends> callbacks{};
-  // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
+  // Held by submit() and by changes of the policies, which start tasks. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
 
@@ -86,22 +77,10 @@ struct Log::Impl {
   Impl() { detail::watch_forks(); }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
-  ~Impl() { stop_background(); }  // in the process that opened it; see Log::~Log()
-
-  // Nobody works for the parts any more, nor do they call anybody.
-  void stop_background() noexcept {
-    if (appender) appender->on_work(nullptr, nullptr);
-    if (core) core->position_listener.set(nullptr);
-    if (core) core->segments.set_timer(nullptr);  // which Readers and Pins may keep
-    if (core) core->free_files.on_work(nullptr);
-    freer.place.reset();
+  ~Impl() {  // in the process that opened it; see Log::~Log()
     write_out.reset();
-    unmapper.place.reset();
-    ahead.place.reset();
-    recorder.place.reset();
-    if (editor) editor->sealer.on_sealed(nullptr);
-    compactor.place.reset();
-    if (callbacks) callbacks->stop_task();
+    if (core) core->tasks.end();
+    if (core) core->segments.close();
   }
 
   std::mutex closing;                         // several threads may close it
@@ -117,14 +96,6 @@ struct Log::Impl {
   std::shared_ptr<Remains> remains = detail::new_shared<Remains>();
   const std::weak_ptr<Remains> in_use{remains};
 
-  template <class Task>
-  std::unique_ptr<detail::BackgroundThread::Registration> add_task(const Helper& on, Task task) {
-    return on.thread->add([this, task]() -> detail::Deadline {
-      const auto alive = in_use.lock();
-      return task();
-    });
-  }
-
   // Whether close() is under way and this is a callback that it waits for, which called exit().
   detail::Runner closer{};
   bool closes_here() const noexcept {
@@ -132,10 +103,8 @@ struct Log::Impl {
   }
 
   // Whether the calling thread is at work for the log, and called the host back.
-  bool works_here() const noexcept {
-    for (const Helper* helper : {&ahead, &recorder, &compactor})
-      if (helper->place && helper->place->runs_here()) return true;
-    return editor->cleaner.runs_here() || callbacks->queue().runs_here();
+  bool in_callback() const noexcept {
+    return core->tasks.runs_here() || editor->cleaner.runs_here() || callbacks->queue().runs_here();
   }
 
   // Whether this is the process that opened the log.
@@ -218,7 +187,7 @@ struct Log::Impl {
   }
   // Has maintenance look for space if the disk has refused the last append.
   void watch_disk() const {
-    if (core->room.await_disk(core->marks.end.load())) appender->wake_maintenance();
+    if (core->room.await_disk(core->marks.end.load())) core->tasks.wake(detail::Work::maintain);
   }
 
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
@@ -238,10 +207,10 @@ struct Log::Impl {
                            std::shared_ptr<detail::SharedFlush> journal);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,
                            const detail::JournalStore* journal);
-  Result<void> start_background();
+  Result<void> start_tasks();
   Result<void> start_compactor();
   void open_callbacks();
-  bool wake_unmapper();
+  void add_close_idle();
   Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
   Result<void> try_keys(bool unrelated) const;
   Result<void> check_retirable(std::uint32_t key_id) const;

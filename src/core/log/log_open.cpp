@@ -29,9 +29,6 @@ using namespace detail;
 
 namespace {
 
-// When chores that ran out of memory are tried again.
-constexpr std::chrono::milliseconds retry_after{100};
-
 Error bad_option(std::string what) { return {Errc::invalid_argument, std::move(what)}; }
 
 Result<void> check_times(const Options& options) {
@@ -259,7 +256,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
     VARVE_TRY(start_replica_positions());
   }
   appender->file_watch().start(*lock);
-  VARVE_TRY(start_background());
+  VARVE_TRY(start_tasks());
   open_callbacks();
   return replica ? core->options.replicator->start(*replica) : Result<void>();
 }
@@ -273,45 +270,29 @@ Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
   return state;
 }
 
-Result<void> Log::Impl::start_background() {
-  if (core->options.background == Background::manual) return {};
-  VARVE_TRY_ASSIGN(ahead.thread, BackgroundThread::shared(BackgroundThread::Kind::ahead));
-  VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
-  core->segments.set_timer([this] { return wake_unmapper(); });
+Result<void> Log::Impl::start_tasks() {
+  Tasks& tasks = core->tasks;
+  if (!tasks.has_threads()) return {};
+  tasks.keep_alive(in_use);
+  add_close_idle();
   // What matters of their errors is told to the observer and to appends.
-  ahead.place = add_task(ahead, [this]() -> Deadline {
-    if (!guarded([&] { (void)report_failure(maintenance->prepare()); }))
-      return std::chrono::steady_clock::now() + retry_after;
-    if (!maintenance->cannot_prepare()) return std::nullopt;
+  VARVE_TRY(tasks.start(Work::prepare, [this](Deadline& next) {
+    (void)report_failure(maintenance->prepare());
     // Without a retry, an idle log would never learn that the failure has ended.
-    return std::chrono::steady_clock::now() + std::chrono::seconds(1);
-  });
-  recorder.place = add_task(recorder, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { (void)report_failure(maintenance->run(next)); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  freer.thread = recorder.thread;
-  freer.place = add_task(freer, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { maintenance->free_space(next); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  core->free_files.on_work([this] { freer.place->notify(); });
+    if (maintenance->cannot_prepare()) be_called_in(next, std::chrono::seconds(1));
+  }));
+  VARVE_TRY(tasks.start(Work::maintain,
+                        [this](Deadline& next) { (void)report_failure(maintenance->run(next)); }));
+  VARVE_TRY(
+      tasks.start(Work::free_space, [this](Deadline& next) { maintenance->free_space(next); }));
   if (core->options.journal || core->options.reserve_bytes != 0)
-    write_out.emplace(*core, *appender, *recorder.thread);
+    write_out.emplace(*core, *appender);
   if (core->options.compaction) VARVE_TRY(start_compactor());
-  appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
-  core->position_listener.set([this] {
-    if (core->options.delete_consumed || editor->trimmer.is_held()) recorder.place->notify();
-  });
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||
       roll_age(core->options).count() != 0 || editor->files.pending() != 0 ||
       editor->trimmer.has_spent() || editor->trimmer.has_deferred())
-    recorder.place->notify();
+    tasks.wake(Work::maintain);
   return {};
 }
 
@@ -325,20 +306,14 @@ void Log::Impl::open_callbacks() {
                           SubmitHandler done) {
     return propose(records, options, std::move(done));
   };
-  callbacks.emplace(*core, appender->flusher(), std::move(writer), recorder.thread, in_use);
+  callbacks.emplace(*core, appender->flusher(), std::move(writer), in_use);
 }
 
 Result<void> Log::Impl::start_compactor() {
-  if (compactor.place || core->options.background == Background::manual) return {};
-  VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
-  compactor.place = add_task(compactor, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { (void)report_failure(maintenance->compact_when_due(next, Pace::limited)); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  editor->sealer.on_sealed([this] { compactor.place->notify(); });
-  compactor.place->notify();
+  VARVE_TRY(core->tasks.start(Work::compact, [this](Deadline& next) {
+    (void)report_failure(maintenance->compact_when_due(next, Pace::limited));
+  }));
+  core->tasks.wake(Work::compact);
   return {};
 }
 
@@ -352,7 +327,7 @@ Result<void> Log::set_retention(const Retention& retention) {
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
   impl_->core->policies.set_retention(retention);
-  if (impl_->recorder.place) impl_->recorder.place->notify();
+  impl_->core->tasks.wake(Work::maintain);
   return {};
 }
 
@@ -367,8 +342,8 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   VARVE_TRY(impl_->check_open());
   if (changed.compaction) VARVE_TRY(impl_->start_compactor());
   impl_->core->policies.set_compaction(std::move(changed.compaction));
-  for (const Impl::Helper* helper : {&impl_->recorder, &impl_->compactor})
-    if (helper->place) helper->place->notify();
+  impl_->core->tasks.wake(Work::maintain);
+  impl_->core->tasks.wake(Work::compact);
   return {};
 }
 
@@ -384,31 +359,16 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
   follower = new_shared<Follower>(*core, view);
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
-  if (core->options.background == Background::thread)
-    core->segments.set_timer([this] { return wake_unmapper(); });
+  add_close_idle();
   return {};
 }
 
 // The timer of the segment cache. It is a task of its own, because maintenance opens segments and
 // would keep them from becoming idle. Most read-only logs read little, and never need the thread.
-bool Log::Impl::wake_unmapper() {
-  if (!here()) return false;
-  (void)guarded([&] {
-    if (unmapper.place) return;
-    auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
-    if (!thread) return;
-    unmapper.thread = *std::move(thread);
-    unmapper.place = unmapper.thread->add([this]() -> Deadline {
-      Deadline next;
-      if (!guarded(
-              [&] { next = follower ? follower->close_removed() : core->segments.close_idle(); }))
-        next = std::chrono::steady_clock::now() + retry_after;
-      return next;
-    });
+void Log::Impl::add_close_idle() {
+  core->tasks.add(Work::close_idle, [this](Deadline& next) {
+    next = follower ? follower->close_removed() : core->segments.close_idle();
   });
-  if (!unmapper.place) return false;
-  unmapper.place->notify();
-  return true;
 }
 
 Result<void> Log::Impl::close() {
@@ -417,7 +377,10 @@ Result<void> Log::Impl::close() {
   const std::lock_guard one_by_one(closing);
   if (closed_with) return *closed_with;
   const Runner::Scope closes(closer);
-  if (follower) stop_background();
+  if (follower) {
+    core->tasks.stop(Work::close_idle);
+    core->segments.close();
+  }
   // May throw std::bad_alloc: then another call goes on.
   closed_with = appender ? close_writer() : Result<void>();
   core->closed.store(true);
@@ -439,8 +402,10 @@ Result<void> Log::Impl::close_writer() {
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   { const std::lock_guard in_progress(values_mutex); }
-  closed_within = works_here();
-  stop_background();
+  closed_within = in_callback();
+  write_out.reset();
+  core->tasks.stop_before(Work::complete);
+  core->segments.close();          // Readers and Pins may keep the cache
   callbacks->run();                // submit() was accepted until the appender closed
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();

@@ -29,7 +29,7 @@ Result<void> sync_async(Log& log, SyncHandler done) {
     };
   const std::lock_guard submitting(impl.control);
   VARVE_TRY(impl.appender->check_open());
-  impl.callbacks->start_task();
+  VARVE_TRY(impl.callbacks->start_task());
   return impl.callbacks->add_sync({impl.core->marks.end.load()}, request);
 }
 

@@ -73,7 +73,7 @@ Result<void> ReplicaWriter::truncate_prefix(Offset new_start) {
     if (start > core_->requested_start.load()) VARVE_TRY(set_requested_start(start));
     break;
   }
-  appender_.wake_maintenance();
+  core_->tasks.wake(Work::maintain);
   return {};
 }
 
@@ -323,8 +323,8 @@ void ReplicaWriter::discard_image() {
 
 void ReplicaWriter::resume_compaction(bool log_replaced) {
   editor_.cleaner.resume(log_replaced);
-  appender_.wake_maintenance();
-  editor_.sealer.wake_compaction();
+  core_->tasks.wake(Work::maintain);
+  core_->tasks.wake(Work::compact);
 }
 
 Result<void> ReplicaWriter::install_image() {

@@ -132,7 +132,7 @@ Result<void> PrefixTrimmer::replace_checkpoint(const std::optional<CheckpointMet
   remove_replaced_checkpoint(core_, previous);
   report(changes, "checkpoint");
   files_.remove_all();
-  if (!checkpoint || has_deferred()) appender_.wake_maintenance();
+  if (!checkpoint || has_deferred()) core_.tasks.wake(Work::maintain);
   return {};
 }
 
@@ -297,7 +297,7 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
     // Before a named pin can move again, because a move wakes maintenance only if is_held().
     const auto held =
         pinned < due.expired ? std::optional(Held{pinned, due.expired}) : std::nullopt;
-    is_held_ = held.has_value();
+    core_.retention_held = held.has_value();
     if (!held) warned_bytes_ = 0;
     if (std::exchange(held_, held) != held) new_hold = held;
   }

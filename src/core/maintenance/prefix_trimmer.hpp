@@ -61,7 +61,7 @@ class PrefixTrimmer {
   bool is_consumed(std::uint64_t offset) const;
 
   // Whether a pin held back retention the last time that segments were due.
-  bool is_held() const noexcept { return is_held_.load(); }
+  bool is_held() const noexcept { return core_.retention_held.load(); }
 
   // Where retention last wanted a replica to start.
   std::uint64_t expired_below() const noexcept { return expired_below_.load(); }
@@ -102,7 +102,6 @@ class PrefixTrimmer {
   const NamedPins& pins_;
   SegmentAges& ages_;
   std::optional<Held> held_ VARVE_GUARDED_BY(versions_.locks.change);
-  std::atomic<bool> is_held_{false};
   std::atomic<std::uint64_t> expired_below_{0};
   std::atomic<std::uint64_t> warned_bytes_{0};  // the log's size at the last warning of this hold
 };

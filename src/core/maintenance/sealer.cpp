@@ -126,7 +126,7 @@ Result<Offset> Sealer::roll_and_seal() {
   if (const Filling filling = appender_.filling(); filling.segment)
     VARVE_TRY(roll(*filling.segment));
   VARVE_TRY(seal_rolled());
-  appender_.wake_maintenance();
+  core_.tasks.wake(Work::maintain);
   const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   return Offset{sealed.empty() ? core_.marks.start.load() : sealed.back().end_offset};
 }
@@ -199,21 +199,11 @@ void Sealer::drop_old_cache() {
 
 void Sealer::report(const Changes& changes) {
   for (const SegmentMeta& meta : changes.sealed) {
-    wake_compaction();
+    core_.tasks.wake(Work::compact);
     core_.tell([&](Observer& observer) { observer.on_rolled(meta.info()); });
   }
   for (const SegmentMeta& meta : changes.removed)
     core_.tell([&](Observer& observer) { observer.on_removed(meta.info()); });
-}
-
-void Sealer::on_sealed(std::function<void()> call) {
-  const std::lock_guard lock(listener_mutex_);
-  listener_ = std::move(call);
-}
-
-void Sealer::wake_compaction() {
-  const std::lock_guard lock(listener_mutex_);
-  if (listener_) listener_();
 }
 
 }  // namespace varve::inline v0::detail

@@ -4,8 +4,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -63,12 +61,8 @@ class Sealer {
   // were `unrecorded`, and writes the indexes of those that it has sealed.
   void finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const;
 
-  // Tells the observers and on_sealed() of the sealed and removed segments.
+  // Tells the observers of the sealed and removed segments, and wakes compaction.
   void report(const Changes& changes);
-
-  // Sets what is called when there may be more to compact. It must not call back.
-  void on_sealed(std::function<void()> call);
-  void wake_compaction();
 
  private:
   Result<Changes> sync_and_commit(bool frees_space, std::optional<Synced>& synced);
@@ -84,8 +78,6 @@ class Sealer {
   EventCount sealed_;
   // The page cache was dropped up to this position in the log.
   std::uint64_t cached_from_ VARVE_GUARDED_BY(versions_.locks.change);
-  std::mutex listener_mutex_;
-  std::function<void()> listener_;
 };
 
 }  // namespace varve::inline v0::detail

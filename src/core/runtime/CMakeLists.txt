@@ -19,4 +19,5 @@ target_sources(
   process.cpp
   result.cpp
   service_thread.cpp
+  tasks.cpp
   thread_exit.cpp)

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -7,6 +8,7 @@
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/comes_true.hpp"
 #include "support/log_files.hpp"
 #include "support/small_log.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -65,6 +67,8 @@ struct OpenedSet {
   CurrentVersion current{marks, nullptr};
   std::shared_ptr<test::SettableEnvironment> clock = std::make_shared<test::SettableEnvironment>();
   Options options;
+  mutable std::atomic<int> wakes{0};
+  mutable Tasks tasks{Background::thread};
   std::unique_ptr<SegmentCache> set;
 
   explicit OpenedSet(const test::Files& files = test::make_closed_log({.durable = 700})) {
@@ -75,7 +79,8 @@ struct OpenedSet {
     REQUIRE(manifest.segments.size() >= 3);
     options.index_interval_bytes = 1024;
     options.environment = clock;
-    set = std::make_unique<SegmentCache>(current, storage, manifest.log, options);
+    set = std::make_unique<SegmentCache>(current, storage, manifest.log, options, tasks);
+    tasks.add(Work::close_idle, [this](Deadline&) { ++wakes; });
     auto list = std::make_shared<SegmentList>();
     list->sealed = SegmentTable(manifest.segments);
     current.publish(nullptr, std::make_shared<LogVersion>(LogVersion{.segments = std::move(list)}));
@@ -139,16 +144,14 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   REQUIRE(segments.size() > 7);
   Options options;
   options.access = Access::read_only;
-  SegmentCache set(bench.current, bench.storage, bench.manifest.log, options);
-  int watches = 0;
-  set.set_timer([&] { return ++watches > 0; });
+  SegmentCache set(bench.current, bench.storage, bench.manifest.log, options, bench.tasks);
   std::vector<std::weak_ptr<const SegmentFile>> files;
   for (std::size_t i = 0; i < 7; ++i) files.emplace_back(set.open(segments[i]).value().file());
   const auto open = [&] {
     return std::count_if(files.begin(), files.end(),
                          [](const auto& one) { return !one.expired(); });
   };
-  CHECK(watches == 1);
+  CHECK(test::comes_true([&] { return bench.wakes == 1; }));
   CHECK(open() == 7);
   set.forget({segments[0]});
   CHECK(open() == 7);
@@ -156,7 +159,7 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   CHECK(open() == 5);
   CHECK(set.close_removed([&](std::uint64_t id) { return id != segments[2].id; }));
   CHECK(open() == 4);
-  set.set_timer(nullptr);
+  set.close();
   CHECK(open() == 0);
 }
 
@@ -164,8 +167,6 @@ TEST_CASE("segment set: the timer runs only while a segment is mapped", "[segmen
   const OpenedSet bench;
   SegmentCache& cache = *bench.set;
   const std::vector<SegmentMeta>& segments = bench.manifest.segments;
-  int starts = 0;
-  cache.set_timer([&] { return ++starts > 0; });
   CHECK(!cache.close_idle());
   const std::weak_ptr<const SegmentFile> idle = cache.open(segments[0]).value().file();
   const std::weak_ptr<const SegmentFile> used = cache.open(segments[1]).value().file();
@@ -184,9 +185,9 @@ TEST_CASE("segment set: the timer runs only while a segment is mapped", "[segmen
   CHECK(!used.expired());
   CHECK(!after(GENERATE_COPY(period, -period)));  // a clock that is set back does not keep it
   CHECK(used.expired());
-  CHECK(starts == 1);
+  CHECK(test::comes_true([&] { return bench.wakes == 1; }));
   REQUIRE(cache.open(segments[0]));
-  CHECK(starts == 2);
+  CHECK(test::comes_true([&] { return bench.wakes == 2; }));
 }
 
 TEST_CASE("segment set: without its index a segment finds things all the same", "[segment_set]") {

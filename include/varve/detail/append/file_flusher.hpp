@@ -38,8 +38,6 @@ class FlushSource {
   virtual void notice_flush(std::uint64_t position) noexcept = 0;
   // The segment after that many rolled ones, as it was begun. Takes the mutex itself.
   virtual SegmentMeta unrecorded_after(std::size_t rolled) const = 0;
-  // Takes the mutex itself.
-  virtual void wake_maintenance() = 0;
 
  protected:
   ~FlushSource() = default;
@@ -80,7 +78,7 @@ class FileFlusher {
       const std::lock_guard lock(mutex_);
       owed_end_ = std::max(owed_end_, end);
     }
-    (void)guarded([&] { source_.wake_maintenance(); });
+    core_.tasks.wake(Work::maintain);
   }
 
   // For the leader, without the mutex. Returns nullopt if there was nothing to do.

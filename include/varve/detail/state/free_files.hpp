@@ -8,7 +8,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -20,6 +19,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_space.hpp"
 #include "varve/detail/state/current_version.hpp"
+#include "varve/detail/state/tasks.hpp"
 #include "varve/options.hpp"
 #include "varve/storage.hpp"
 
@@ -34,16 +34,10 @@ class FreeFiles {
   // How often the time and the free space are checked while old records are on the disk.
   static constexpr std::chrono::milliseconds poll_interval{1'000};
 
-  // Borrows all three.
+  // Borrows all four.
   FreeFiles(StorageBackend& storage, LogId log, const Options& options,
-            const CurrentVersion& current)
-      : storage_(storage), log_(log), options_(options), current_(current) {}
-
-  // Calls `wake` when free_some() has new work. It must not call back.
-  void on_work(std::function<void()> wake) {
-    const std::lock_guard lock(mutex_);
-    wake_ = std::move(wake);
-  }
+            const CurrentVersion& current, Tasks& tasks)
+      : storage_(storage), log_(log), options_(options), current_(current), tasks_(tasks) {}
 
   // Only a log that begins segments often has a use for old files. One thread at a time; never waits.
   void note_new_segment(std::int64_t created_ms) noexcept {
@@ -71,7 +65,7 @@ class FreeFiles {
   void confirm(std::uint64_t id) noexcept {
     const std::lock_guard lock(mutex_);
     for (File& file : files_) file.is_confirmed = file.is_confirmed || file.id == id;
-    if (wake_ && !files_.empty()) wake_();
+    if (!files_.empty()) tasks_.wake(Work::free_space);
   }
 
   // Frees what a suffix truncation has left after the end of a sealed segment.
@@ -84,7 +78,7 @@ class FreeFiles {
                       .live_bytes = segment.end_position,
                       .dropped_ms = now(),
                       .is_confirmed = true});
-    if (wake_) wake_();
+    tasks_.wake(Work::free_space);
   }
 
   // Renames a kept file to the spare, with at most `bytes_max`. Nullopt: none can be had.
@@ -162,11 +156,11 @@ class FreeFiles {
   const LogId log_;
   const Options& options_;
   const CurrentVersion& current_;
+  Tasks& tasks_;
   std::int64_t last_begun_ms_ = no_time;
   std::atomic<std::int64_t> earlier_begun_ms_{no_time};
 
   std::mutex mutex_;
-  std::function<void()> wake_;
   std::vector<File> files_;  // oldest first
   std::array<Trimmed, kept_max> trimmed_{};
 };
@@ -202,7 +196,7 @@ inline std::optional<OldBytes> FreeFiles::claim(std::uint64_t bytes_max) {
       return old;
     }
     file->is_kept = false;
-    if (wake_) wake_();
+    tasks_.wake(Work::free_space);
   }
   return std::nullopt;
 }
@@ -215,7 +209,7 @@ inline bool FreeFiles::give_back(std::uint64_t id, const OldBytes& old) {
   files_.reserve(files_.size() + 1);
   if (!storage_.rename(spare_name, file.name)) return false;
   files_.insert(files_.begin(), std::move(file));
-  if (wake_) wake_();
+  tasks_.wake(Work::free_space);
   return true;
 }
 

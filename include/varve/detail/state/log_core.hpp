@@ -30,6 +30,7 @@
 #include "varve/detail/state/room.hpp"
 #include "varve/detail/state/segment_cache.hpp"
 #include "varve/detail/state/structure_locks.hpp"
+#include "varve/detail/state/tasks.hpp"
 #include "varve/detail/state/truncations.hpp"
 #include "varve/detail/state/watermarks.hpp"
 #include "varve/error.hpp"
@@ -68,7 +69,7 @@ struct LogCore {
         options(std::move(opened_with)),
         policies(options),
         events(options.logger.get(), storage->describe()),
-        segments(current, std::move(backend), id, options) {
+        segments(current, std::move(backend), id, options, tasks) {
     if (options.observer) observers_[observer_count_++] = options.observer.get();
     if (events.has_logger()) observers_[observer_count_++] = &events;
     // From here on they are all in one place.
@@ -81,12 +82,13 @@ struct LogCore {
   Options options;
   Policies policies;  // options.retention and options.compaction as they are now
   EventLog events;
+  mutable Tasks tasks{options.background};
   Watermarks marks;
   Room room{options};
   CurrentVersion current{
       marks, options.log_bytes_max != 0 && options.access == Access::read_write ? &room : nullptr};
   SegmentCache segments;
-  FreeFiles free_files{*storage, log, options, current};
+  FreeFiles free_files{*storage, log, options, current, tasks};
   Pins pins;
   std::atomic<std::int64_t> uncounted_pins{0};  // may be created before the next count
   Truncations& truncations = current.truncations();
@@ -122,7 +124,8 @@ struct LogCore {
 
   // Of a replica; set before its background work starts. Null: it has none.
   std::shared_ptr<ReplicaPositions> replica_positions{};
-  PositionListener position_listener;
+  // A pin held back retention the last time that segments were due.
+  std::atomic<bool> retention_held{false};
 
   // An epoch whose suffix truncations are all in `truncations`.
   Epoch known_epoch() const {
@@ -131,9 +134,10 @@ struct LogCore {
 
   // Wakes maintenance if a position that has moved to `offset`, or was removed, may free a segment.
   void position_moved(Offset offset = offset_max) const {
+    if (!options.delete_consumed && !retention_held.load()) return;
     const auto list = current.list();
     if (!list->sealed.empty() && list->sealed.front().end_offset <= offset.value)
-      position_listener.notify();
+      tasks.wake(Work::maintain);
   }
 
   // Up to where a reader sees. After a failure what is not durable may never have been.

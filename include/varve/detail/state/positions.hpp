@@ -2,11 +2,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
-#include <utility>
 
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/holds.hpp"
@@ -45,25 +42,6 @@ class ReplicaPositions {
 
   // The lowest position, or nullopt if there is none.
   virtual std::optional<Hold> lowest() const = 0;
-};
-
-// Tells a writer's maintenance that a position has moved. Thread-safe.
-class PositionListener {
- public:
-  // Waits for a running call of the previous function.
-  void set(std::function<void()> moved) noexcept {
-    const std::lock_guard lock(mutex_);
-    moved_ = std::move(moved);
-  }
-
-  void notify() const {
-    const std::lock_guard lock(mutex_);
-    if (moved_) moved_();
-  }
-
- private:
-  mutable std::mutex mutex_;
-  std::function<void()> moved_;
 };
 
 }  // namespace varve::inline v0::detail

@@ -21,6 +21,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/current_version.hpp"
+#include "varve/detail/state/tasks.hpp"
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/storage.hpp"
@@ -36,11 +37,13 @@ class SegmentCache {
   // A segment is closed when it was not opened for a whole period.
   static constexpr std::chrono::milliseconds idle_period{30'000};
 
-  // Borrows `current` and `options`.
+  // Borrows `current`, `options` and `tasks`. The timer is Work::close_idle, which must call
+  // close_idle(), or close_removed() in a read-only log.
   SegmentCache(const CurrentVersion& current, std::shared_ptr<StorageBackend> storage, LogId log,
-               const Options& options)
+               const Options& options, Tasks& tasks)
       : current_(current),
         options_(options),
+        tasks_(tasks),
         storage_(std::move(storage)),
         log_(log),
         writes_(options.access == Access::read_write) {}
@@ -62,10 +65,8 @@ class SegmentCache {
   void forget_below(std::uint64_t base_offset);
   void forget(const std::vector<SegmentMeta>& segments);
 
-  // The cache calls `start` when it needs close_idle() to be called, or close_removed() in a
-  // read-only log. `start` returns whether that will happen, and must not call the cache. Null: the
-  // log is closing. Drops all segments.
-  void set_timer(std::function<bool()> start);
+  // The log is closing: drops all segments, and keeps only a few from now on.
+  void close();
 
   // Closes up to `count_max` idle segments. Returns when to call it again, or nullopt if nothing is
   // mapped.
@@ -108,6 +109,7 @@ class SegmentCache {
 
   const CurrentVersion& current_;
   const Options& options_;
+  Tasks& tasks_;
   std::shared_ptr<StorageBackend> storage_;
   LogId log_;
   std::atomic<std::uint64_t> opened_{0};
@@ -118,7 +120,6 @@ class SegmentCache {
   std::uint64_t bytes_ = 0;       // of entries_
   std::size_t counted_ = 0;       // in open_in_process
   bool writes_;                   // this log deletes its segments itself
-  std::function<bool()> start_timer_;
   bool timer_runs_ = false;
 
   // Uses are counted instead of timed, so that a read needs no clock.
@@ -154,8 +155,8 @@ inline Result<Segment> SegmentCache::open(const SegmentMeta& meta,
   // The caller's list may be old. forget() has already run for a segment that is no longer listed.
   const auto now = current_.list()->find(meta.base_offset);
   if (!now || now->id != meta.id || now->end_position != meta.end_position) return segment;
-  if (!timer_runs_ && start_timer_ && (writes_ || entries_.size() >= open_unwatched))
-    timer_runs_ = start_timer_();
+  if (!timer_runs_ && (writes_ || entries_.size() >= open_unwatched))
+    timer_runs_ = tasks_.wake(Work::close_idle);
   if (entries_.size() >= capacity()) drop_older_half();
   if (const auto old = entries_.find(meta.id); old != entries_.end()) drop(old);
   entries_.emplace(meta.id, Entry{segment, ++uses_, offset.value_or(0)});
@@ -188,12 +189,11 @@ inline void SegmentCache::forget(const std::vector<SegmentMeta>& segments) {
   update_count();
 }
 
-inline void SegmentCache::set_timer(std::function<bool()> start) {
+inline void SegmentCache::close() {
   Entries entries;  // both are closed without the lock
   std::vector<Segment> closing;
   const std::lock_guard lock(mutex_);
-  if (!start) writes_ = false;
-  start_timer_ = std::move(start);
+  writes_ = false;
   timer_runs_ = false;
   entries_.swap(entries);
   closing_.swap(closing);
