@@ -228,7 +228,8 @@ foreach(folder IN LISTS folders)
   if(name IN_LIST varve_modules)
     target_link_libraries(${target} PRIVATE varve_${name})
   endif()
-  # A folder's own settings: more libraries for ${target}, or tests that are not Catch2's.
+  # A folder's own settings: more libraries for ${target}, ${test_properties}, or tests that are not Catch2's.
+  set(test_properties "")
   include("${folder}/settings.cmake" OPTIONAL)
   if(TARGET varve_simos AND name MATCHES "^(cluster|tier)$")
     # In simulated time, except those that need real sockets.
@@ -237,7 +238,7 @@ foreach(folder IN LISTS folders)
                                                                       VARVE_TEST_SCHEDULE=1)
     catch_discover_tests(${target} TEST_SPEC "[real]~[.]" PROPERTIES LABELS ${name})
   else()
-    catch_discover_tests(${target} TEST_SPEC ${test_spec} PROPERTIES LABELS ${name})
+    catch_discover_tests(${target} TEST_SPEC ${test_spec} PROPERTIES LABELS ${name} ${test_properties})
   endif()
 endforeach()
 
