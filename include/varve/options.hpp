@@ -205,7 +205,8 @@ struct Options {
   // How many of the most recently appended bytes may stay in the system's page cache. Older sealed
   // segments are dropped from it once they are durable, unless a reader has them mapped, so that
   // heavy appending does not evict what the host needs. Reading them later goes to the disk.
-  // Scans also leave no more than this mapped. nullopt: the system decides.
+  // Reads also leave no more than this mapped; unless memory is locked, random reads may exceed it
+  // while they go on. nullopt: the system decides.
   std::optional<std::uint64_t> page_cache_bytes = std::uint64_t{1} << 30;
 
   Retention retention{};

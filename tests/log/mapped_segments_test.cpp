@@ -1,4 +1,7 @@
 // How long sealed segments stay mapped after they are read.
+#include <sys/mman.h>
+#include <sys/resource.h>
+
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -75,8 +78,28 @@ struct MappedLog {
     for (const SegmentInfo& segment : segments)
       for (const std::uint64_t skip : {5u, 2u}) read(segment.offsets.begin + skip);
   }
-  void pass_period() const {
-    clock->time.set((clock->now().time_since_epoch() + detail::SegmentCache::idle_period).count());
+  void pass_period(std::chrono::milliseconds period = detail::SegmentCache::idle_period) const {
+    clock->time.set((clock->now().time_since_epoch() + period).count());
+  }
+};
+
+// Locks the mappings that are made during its life, if the process may lock enough.
+struct LockedMemory {
+  LockedMemory() {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur >= 8u << 20)
+      (void)::mlockall(MCL_FUTURE);
+  }
+  LockedMemory(const LockedMemory&) = delete;
+  LockedMemory& operator=(const LockedMemory&) = delete;
+  ~LockedMemory() { (void)::munlockall(); }
+
+  // Sanitizers ignore mlockall.
+  static bool has_locked_any() {
+    std::ifstream status("/proc/self/status");
+    for (std::string line; std::getline(status, line);)
+      if (line.starts_with("VmLck:")) return std::stoul(line.substr(6)) > 0;
+    return false;
   }
 };
 
@@ -100,6 +123,39 @@ TEST_CASE("mapped segments: random reads keep theirs, also beside a scan", "[log
   CHECK(read_values(*bench.log, {0}).size() > 200);
   bench.read_at_random();
   CHECK(bench.mapped() == 20);
+  CHECK(bench.log->metrics().segments_opened == opened);
+}
+
+TEST_CASE("mapped segments: after random reads at most page_cache_bytes stay", "[log][mapped]") {
+  MappedLog bench(Access::read_write, Background::manual);
+  const auto pass_short_period = [&] {
+    bench.pass_period(detail::SegmentCache::excess_period);
+    REQUIRE(bench.log->tick());
+  };
+  for (int round = 0; round < 3; ++round) {
+    bench.read_at_random();
+    pass_short_period();
+    CHECK(bench.mapped() == 20);
+  }
+  for (int round = 0; round < 3; ++round) {
+    pass_short_period();
+    CHECK(bench.mapped() == 3);
+  }
+}
+
+TEST_CASE("mapped segments: in locked memory random reads never exceed page_cache_bytes",
+          "[log][mapped]") {
+  const MappedLog bench(Access::read_write, Background::manual);
+  const LockedMemory locked;
+  bench.read({0});
+  if (!LockedMemory::has_locked_any()) {
+    WARN("this process cannot lock its memory");
+    return;
+  }
+  bench.read_at_random();
+  CHECK(bench.mapped() == 3);
+  const std::uint64_t opened = bench.log->metrics().segments_opened;
+  for (std::size_t i = 17; i < 20; ++i) bench.read(bench.segments[i].offsets.begin);
   CHECK(bench.log->metrics().segments_opened == opened);
 }
 

@@ -30,12 +30,18 @@ namespace varve::inline v0::detail {
 
 VARVE_EXPORT extern constinit std::atomic<std::size_t> open_in_process;
 
-// Three limits apply: a count, an idle time, and for segments that were only scanned,
-// Options::page_cache_bytes. A reader keeps its own segment mapped in any case. Thread-safe.
+// Whether new mappings are locked in memory, as they are after mlockall(MCL_FUTURE).
+VARVE_EXPORT bool locks_new_mappings() noexcept;
+
+// Three limits apply: a count, an idle time, and Options::page_cache_bytes. Only segments that are
+// being read at random may exceed the bytes, and only if the system can reclaim their pages. A
+// reader keeps its own segment mapped in any case. Thread-safe.
 class SegmentCache {
  public:
   // A segment is closed when it was not opened for a whole period.
   static constexpr std::chrono::milliseconds idle_period{30'000};
+  // The period for those that exceed the bytes.
+  static constexpr std::chrono::milliseconds excess_period{1000};
 
   // Borrows `current`, `options` and `tasks`. The timer is Work::close_idle, which must call
   // close_idle(), or close_removed() in a read-only log.
@@ -104,6 +110,10 @@ class SegmentCache {
   template <class Predicate>
   void drop_if(Close close, const Predicate& matches);
   void drop_older_half();
+  bool has_excess() const noexcept {
+    return options_.page_cache_bytes && bytes_ > *options_.page_cache_bytes;
+  }
+  void drop_excess();
   std::size_t capacity() const noexcept;
   void update_count() noexcept;
 
@@ -160,14 +170,18 @@ inline Result<Segment> SegmentCache::open(const SegmentMeta& meta,
   if (entries_.size() >= capacity()) drop_older_half();
   if (const auto old = entries_.find(meta.id); old != entries_.end()) drop(old);
   entries_.emplace(meta.id, Entry{segment, ++uses_, offset.value_or(0)});
+  const bool had_excess = has_excess();
   bytes_ += meta.end_position;
+  if (has_excess() && locks_new_mappings()) drop_excess();
+  // A writer's timer may sleep for all of idle_period.
+  if (has_excess() && !had_excess && writes_) tasks_.wake(Work::close_idle);
   update_count();
   return segment;
 }
 
 inline void SegmentCache::finish_scan(const SegmentMeta& meta) {
   const std::lock_guard lock(mutex_);
-  if (!options_.page_cache_bytes || bytes_ <= *options_.page_cache_bytes) return;
+  if (!has_excess()) return;
   const auto found = entries_.find(meta.id);
   if (found != entries_.end() && !found->second.random) drop(found);
   update_count();
@@ -207,11 +221,15 @@ inline Deadline SegmentCache::close_idle(std::size_t count_max) {
   std::chrono::milliseconds wait = idle_period;
   if (!entries_.empty()) {
     const std::chrono::milliseconds now{now_ms(options_.environment.get(), Precision::exact)};
-    if (now < period_begin_ || now >= period_begin_ + idle_period) {
-      drop_if(Close::by_timer, [&](const Entry& entry) { return entry.used <= period_uses_; });
+    const bool is_over = now < period_begin_ || now >= period_begin_ + idle_period;
+    if (is_over || (has_excess() && now >= period_begin_ + excess_period)) {
+      drop_if(Close::by_timer, [&](const Entry& entry) {
+        return entry.used <= period_uses_ && (is_over || has_excess());
+      });
       period_uses_ = uses_;
       period_begin_ = now;
     }
+    if (has_excess()) wait = excess_period;
     wait -= now - period_begin_;
   }
   const auto first =
@@ -259,6 +277,13 @@ inline void SegmentCache::drop_older_half() {
   const auto middle = uses.begin() + static_cast<std::ptrdiff_t>(uses.size() / 2);
   std::nth_element(uses.begin(), middle, uses.end());
   drop_if(Close::now, [&](const Entry& entry) { return entry.used < *middle; });
+}
+
+// The least recently used first. The last one stays, or each read of it would map it again.
+inline void SegmentCache::drop_excess() {
+  const auto last_use = [](const Entries::value_type& one) { return one.second.used; };
+  while (has_excess() && entries_.size() > 1)
+    drop(std::ranges::min_element(entries_, {}, last_use));
 }
 
 inline std::size_t SegmentCache::capacity() const noexcept {
