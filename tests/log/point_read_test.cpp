@@ -7,6 +7,7 @@
 
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/run_codec.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
@@ -144,7 +145,12 @@ TEST_CASE("point read: agrees with a scan, wherever it starts and however far it
   Random random(seed);
   const TempDir dir;
   const LoneReplica replica;
-  Log log = open_log(dir.path(), point_options(GENERATE(0, 1) ? replica.options() : small_log()));
+  Options options = point_options(GENERATE(0, 1) ? replica.options() : small_log());
+  if (GENERATE(false, true)) {
+    options.compression.codec = run_codec();
+    options.segment_bytes = 256u << 10;
+  }
+  Log log = open_log(dir.path(), options);
   while (log.segments().size() < 3)
     append_point_batch(log, random.between(1, random.one_in(2) ? 30 : 2000));
   std::vector<Timestamp> times;
@@ -182,6 +188,47 @@ TEST_CASE("point read: makes no storage call in a segment that it has read", "[l
   const std::uint64_t calls = batch.storage->calls();
   for (std::uint64_t offset = 0; offset < 1000; offset += 50) CHECK(reads_at(batch.reader, offset));
   CHECK(batch.storage->calls() == calls);
+}
+
+struct CountingCodec final : RunCodec {
+  Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
+    ++decompressed;
+    return RunCodec::decompress(in, out);
+  }
+  mutable int decompressed = 0;
+};
+
+TEST_CASE("point read: seeks within a compressed batch decompress it once", "[log][read]") {
+  const auto codec = std::make_shared<CountingCodec>();
+  Options options = point_options();
+  options.compression.codec = codec;
+  OneBatch batch(500, options);
+  append_point_batch(batch.log, 500);
+  codec->decompressed = 0;
+  for (std::uint64_t offset = 1000; offset-- > 0;) REQUIRE(reads_at(batch.reader, offset));
+  CHECK(codec->decompressed == 2);
+
+  SECTION("it can still be read verbatim") {
+    for (int round = 0; round < 2; ++round) {
+      REQUIRE(reads_at(batch.reader, 7));
+      const auto whole = batch.reader.next_batch(codec->id()).value();
+      REQUIRE((whole && whole->encoded));
+      CHECK(whole->offsets == OffsetRange{{0}, {500}});
+    }
+  }
+  SECTION("deleted records are not returned") {
+    REQUIRE(batch.log.truncate_prefix({100}));
+    CHECK_FALSE(reads_at(batch.reader, 99));
+    CHECK(reads_at(batch.reader, 100));
+  }
+  SECTION("replaced records are not returned") {
+    REQUIRE(batch.log.truncate_suffix({0}));
+    const std::string other(100, 'o');
+    REQUIRE(batch.log.append(std::vector<Record>(500, {.value = bytes(other)})));
+    batch.reader.seek({7});
+    REQUIRE(batch.reader.advance());
+    CHECK(text(*batch.reader.record().value) == other);
+  }
 }
 
 }  // namespace

@@ -262,7 +262,7 @@ class SegmentCursor {
   // Like enter_frame(), but verifies as little as it can. Leaves every unusual case to that.
   Result<void> enter_frame_after_seek() {
     if (position_ >= end_ || is_unstable()) return enter_frame();
-    const auto frame = frames().read_unverified(position_);
+    auto frame = frames().read_unverified(position_);
     if (!frame || !frame->header_valid || frame->header.base_offset != expected_ ||
         frame->header.is_control() || frame_.next < expected_)
       return enter_frame();
@@ -272,6 +272,10 @@ class SegmentCursor {
     }
     // A reader that continues is scanning, for which whole frames are faster.
     const std::uint32_t wanted = std::exchange(slice_records_, 0);
+    if (frame_.has_unpacked(*frame)) {
+      frame->state = FrameState::sealed;
+      return enter_complete(*frame, std::nullopt);
+    }
     if (!FrameSlice::is_possible(*frame) || wanted > frame->count / 2) return enter_frame();
     BlockSums& known = *segment_.file()->block_sums;
     if (frame_.enter_slice(*frame, known, wanted)) {

@@ -166,6 +166,8 @@ struct FrameHeader {
   std::uint32_t epoch = 0;
   std::uint64_t body_check = 0;  // open: the durability word
 
+  bool operator==(const FrameHeader&) const = default;
+
   std::uint64_t frame_bytes() const noexcept {
     return frame_header_bytes + align_frame(body_bytes);
   }

@@ -41,13 +41,8 @@ class FrameCursor : public RecordCursor {
     start(frame, frame.end_offset());
     NativeBody native{frame.body, frame.header.append_time_ms};
     if (frame.header.is_compressed()) [[unlikely]] {
-      Buffers& own = buffers();
-      const auto plain = decrypt_frame(frame, file, codecs_, cipher_, own.decrypted);
-      if (!plain) return undecodable(plain.error());
-      own.batch = verbatim_batch(*plain, codecs_);
-      if (own.batch && own.batch->encoded->codec == verbatim) return false;
-      const auto body = native_body(*plain, file, codecs_, own.decompressed);
-      if (!body) return undecodable(body.error());
+      VARVE_TRY_ASSIGN(const auto body, unpack(frame, file, verbatim));
+      if (!body) return false;
       native = *body;
       base_time_ms_ = native.base_time_ms;
     }
@@ -66,6 +61,12 @@ class FrameCursor : public RecordCursor {
     }
     entered_ = true;
     return true;
+  }
+
+  // Whether the cursor's buffers have the records of a frame with this valid header. enter() then
+  // does not look at its body, which need not be verified.
+  bool has_unpacked(const Frame& frame) const noexcept {
+    return buffers_ && buffers_->unpacked && buffers_->unpacked_header == frame.header;
   }
 
   // Enters an open frame at its first record, because it has no table of records yet.
@@ -167,7 +168,9 @@ class FrameCursor : public RecordCursor {
     return holds_next && batch.encoded->codec == codec ? &batch : nullptr;
   }
   void clear_encoded() noexcept {
-    if (buffers_) buffers_->batch.reset();
+    if (!buffers_) return;
+    buffers_->batch.reset();
+    buffers_->unpacked.reset();
   }
 
   // Keeps the buffer that encoded() may point into until the cursor is destroyed.
@@ -180,7 +183,9 @@ class FrameCursor : public RecordCursor {
  private:
   // Allocated on first use, which makes a Reader for plain frames cheaper to create.
   struct Buffers {
-    std::optional<BatchView> batch;  // the last compressed frame, as it is stored
+    std::optional<BatchView> batch;      // the last compressed frame, as it is stored
+    std::optional<NativeBody> unpacked;  // its records, if they are in the buffers below
+    FrameHeader unpacked_header;
     std::vector<std::byte> decompressed, decrypted, copied;
     std::vector<std::vector<std::byte>> kept;
   };
@@ -189,6 +194,25 @@ class FrameCursor : public RecordCursor {
     return *buffers_;
   }
   bool has_batch() const noexcept { return buffers_ && buffers_->batch; }
+
+  // Decrypts and decompresses a frame. Nullopt: its codec is `verbatim`.
+  Result<std::optional<NativeBody>> unpack(const Frame& frame, const std::string& file,
+                                           std::optional<CodecId> verbatim) {
+    Buffers& own = buffers();
+    if (!verbatim && has_unpacked(frame)) return own.unpacked;
+    own.unpacked.reset();
+    const auto plain = decrypt_frame(frame, file, codecs_, cipher_, own.decrypted);
+    if (!plain) return undecodable(plain.error());
+    own.batch = verbatim_batch(*plain, codecs_);
+    if (own.batch && own.batch->encoded->codec == verbatim) return std::optional<NativeBody>();
+    const auto body = native_body(*plain, file, codecs_, own.decompressed);
+    if (!body) return undecodable(body.error());
+    // Without a codec the records stay in the file, where every read must verify them.
+    const bool is_in_file = body->bytes.data() == frame.body.data() + compressed_prefix_bytes;
+    if (!is_in_file) own.unpacked = *body;
+    own.unpacked_header = frame.header;
+    return std::optional(*body);
+  }
 
   void start(const Frame& frame, std::uint64_t resume_offset) noexcept {
     position_ = frame.position;
