@@ -231,5 +231,49 @@ TEST_CASE("point read: seeks within a compressed batch decompress it once", "[lo
   }
 }
 
+TEST_CASE("scan: any mix of records reads back as it was appended", "[log][read]") {
+  const std::uint64_t seed = fresh_seed();
+  CAPTURE(seed);
+  Random random(seed);
+  Log log = open_log(make_memory_storage());
+  const std::string filler(300, 'f');
+  const auto some_bytes = [&]() -> std::optional<Bytes> {
+    if (random.one_in(4)) return std::nullopt;
+    return bytes(filler).first(random.below(filler.size()));
+  };
+  const std::vector<Header> headers{{"a", bytes(filler)}, {"", std::nullopt}, {"c", Bytes()}};
+  const auto size_of = [](const std::optional<Bytes>& one) { return one ? one->size() + 1 : 0; };
+  std::vector<Record> records(2000);
+  Reader tail = log.reader({0});
+  const auto check_until = [&](Reader& reader, std::uint64_t end) {
+    for (std::uint64_t offset = reader.next_offset().value; offset < end; ++offset) {
+      REQUIRE(reader.advance());
+      const RecordView& found = reader.record();
+      const Record& wanted = records[offset];
+      REQUIRE(found.offset == Offset{offset});
+      REQUIRE(size_of(found.key) == size_of(wanted.key));
+      REQUIRE(size_of(found.value) == size_of(wanted.value));
+      REQUIRE(std::ranges::equal(found.headers, wanted.headers, {}, &Header::name, &Header::name));
+      REQUIRE((wanted.timestamp ? found.timestamp == *wanted.timestamp
+                                : found.timestamp >= found.append_time));
+    }
+    REQUIRE_FALSE(reader.advance());
+    REQUIRE(reader.status());
+  };
+  for (Record& record : records) {
+    record = {some_bytes(), some_bytes()};
+    if (random.one_in(3)) record.headers = std::span(headers).last(random.between(1, 3));
+    if (random.one_in(3)) record.timestamp = Timestamp(std::chrono::milliseconds(random.below(99)));
+    REQUIRE(log.append(record, os_ack));
+    if (random.one_in(7)) check_until(tail, log.end_offset().value);
+  }
+  for (int i = 0; i < 50; ++i) {
+    const std::uint64_t begin = random.below(records.size() - 100);
+    const std::uint64_t end = begin + random.below(100);
+    Reader reader = log.reader({begin}, {.until = Offset{end}});
+    check_until(reader, end);
+  }
+}
+
 }  // namespace
 }  // namespace varve::test

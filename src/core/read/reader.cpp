@@ -299,6 +299,7 @@ Reader::~Reader() = default;
 
 bool Reader::go_on() {
   Impl& reader = *impl_;
+  if (!reader.error_ && reader.cursor_.advance_in_frame()) return true;
   SeekBackOnThrow back{*this, next_offset()};
   const auto moved = reader.read([&] { return reader.cursor_.advance(); });
   if (moved.has_value()) {

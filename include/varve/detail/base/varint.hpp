@@ -30,24 +30,30 @@ inline std::byte* put_varint(std::byte* out, std::uint64_t value) noexcept {
   return out;
 }
 
-// Takes a number off the front of `in`, or nullopt when there is none of at most 64 bits.
-inline std::optional<std::uint64_t> take_varint(Bytes& in) noexcept {
-  if (!in.empty() && in[0] < std::byte{0x80}) {  // nearly all of them
-    const auto value = static_cast<std::uint64_t>(in[0]);
-    in = in.subspan(1);
-    return value;
-  }
+struct Varint {
+  std::uint64_t value = 0;
+  std::size_t size = 0;  // 0: there is no number of at most 64 bits
+};
+
+// By value and out of line, so that the callers of take_varint() keep their bytes in registers.
+[[gnu::noinline]] inline Varint peek_varint(Bytes in) noexcept {
   std::uint64_t value = 0;
   for (std::size_t i = 0; i < in.size() && i < varint_bytes_max; ++i) {
     const auto byte = static_cast<std::uint64_t>(in[i]);
-    if (i == varint_bytes_max - 1 && byte > 1) return std::nullopt;
+    if (i == varint_bytes_max - 1 && byte > 1) break;
     value |= (byte & 0x7F) << (7 * i);
-    if (byte < 0x80) {
-      in = in.subspan(i + 1);
-      return value;
-    }
+    if (byte < 0x80) return {value, i + 1};
   }
-  return std::nullopt;
+  return {};
+}
+
+// Takes a number off the front of `in`, or nullopt when there is none of at most 64 bits.
+[[gnu::always_inline]] inline std::optional<std::uint64_t> take_varint(Bytes& in) noexcept {
+  const bool is_short = !in.empty() && in[0] < std::byte{0x80};  // nearly all of them
+  const Varint found = is_short ? Varint{static_cast<std::uint64_t>(in[0]), 1} : peek_varint(in);
+  if (found.size == 0) return std::nullopt;
+  in = in.subspan(found.size);
+  return found.value;
 }
 
 // Takes `size` bytes off the front of `in`, or nullopt when it has fewer.

@@ -120,7 +120,12 @@ class SegmentCursor {
     return false;
   }
 
-  // The same for the remaining records of a frame; see Reader::next_batch().
+  // The same if the record is in the current frame. False: call advance().
+  bool advance_in_frame() noexcept {
+    return frame_.entered() && frame_.take_any(limit_, *segment_.file()->mapping);
+  }
+
+  // Like advance(), for the remaining records of a frame; see Reader::next_batch().
   Result<std::optional<BatchView>> advance_batch(std::optional<CodecId> verbatim) {
     frame_.end_run();
     if (frame_.entered() && frame_.encoded(verbatim) != nullptr) leave();  // advance() decoded it

@@ -137,45 +137,54 @@ inline bool decode_plain_record(Bytes& in, RecordView& record) noexcept {
   return true;
 }
 
-// Takes a record off the front of `in` and fills what the bytes say of it; offset, epoch and append
-// time are the frame's to tell. False if the bytes are no record; nothing is allocated.
-inline bool decode_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
-  if (decode_plain_record(in, record)) {
-    record.timestamp = Timestamp(std::chrono::milliseconds(frame_time_ms));
-    record.headers = {};
-    return true;
-  }
+// The number at the front of `in` if the record has that attribute, or else 0.
+[[gnu::always_inline]] inline std::optional<std::uint64_t> take_field(Bytes& in,
+                                                                      unsigned attribute) noexcept {
+  return attribute != 0 ? take_varint(in) : std::optional<std::uint64_t>(0);
+}
+
+// Like decode_record(), without its shortcut for plain records.
+inline bool decode_any_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
   if (in.empty()) return false;
   const auto attributes = static_cast<unsigned>(in[0]);
   if ((attributes & ~all_attributes) != 0) return false;
-  in = in.subspan(1);
+  Bytes rest = in.subspan(1);
+  const auto delta = take_field(rest, attributes & has_timestamp);
+  if (!delta) return false;
+  const auto key_size = take_field(rest, attributes & has_key);
+  if (!key_size) return false;
+  const auto value_size = take_field(rest, attributes & has_value);
+  if (!value_size) return false;
+  const auto header_count = take_field(rest, attributes & has_headers);
+  if (!header_count) return false;
+  const auto header_bytes = take_field(rest, attributes & has_headers);
+  if (!header_bytes || *key_size > rest.size() || *value_size > rest.size() - *key_size ||
+      *header_bytes > rest.size() - *key_size - *value_size)
+    return false;
 
-  std::int64_t time_ms = frame_time_ms;
-  if ((attributes & has_timestamp) != 0) {
-    const auto delta = take_varint(in);
-    if (!delta) return false;
-    time_ms = static_cast<std::int64_t>(static_cast<std::uint64_t>(frame_time_ms) +
-                                        static_cast<std::uint64_t>(unzigzag(*delta)));
-  }
-  std::optional<std::uint64_t> key_size, value_size, header_count, header_bytes;
-  if ((attributes & has_key) != 0 && !(key_size = take_varint(in))) return false;
-  if ((attributes & has_value) != 0 && !(value_size = take_varint(in))) return false;
-  if ((attributes & has_headers) != 0) {
-    if (!(header_count = take_varint(in)) || !(header_bytes = take_varint(in))) return false;
-    if (*header_count == 0 || *header_count > *header_bytes) return false;
-  }
-
-  record.timestamp = Timestamp(std::chrono::milliseconds(time_ms));
+  const std::byte* const key = rest.data();
+  const std::byte* const value = key + *key_size;
+  const Bytes headers(value + *value_size, static_cast<std::size_t>(*header_bytes));
+  if ((attributes & has_headers) != 0 && (*header_count == 0 || *header_count > *header_bytes ||
+                                          !valid_headers(headers, *header_count)))
+    return false;
+  record.timestamp = Timestamp(std::chrono::milliseconds(static_cast<std::int64_t>(
+      static_cast<std::uint64_t>(frame_time_ms) + static_cast<std::uint64_t>(unzigzag(*delta)))));
   record.key.reset();
   record.value.reset();
+  if ((attributes & has_key) != 0) record.key.emplace(key, value);
+  if ((attributes & has_value) != 0) record.value.emplace(value, headers.data());
+  record.headers = HeadersView(static_cast<std::uint32_t>(*header_count), headers);
+  in = Bytes(headers.data() + headers.size(), rest.data() + rest.size());
+  return true;
+}
+
+// Takes a record off the front of `in` and fills what the bytes say of it; offset, epoch and append
+// time are the frame's to tell. False if the bytes are no record; nothing is allocated.
+inline bool decode_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
+  if (!decode_plain_record(in, record)) return decode_any_record(in, frame_time_ms, record);
+  record.timestamp = Timestamp(std::chrono::milliseconds(frame_time_ms));
   record.headers = {};
-  if (key_size && !(record.key = take_bytes(in, *key_size))) return false;
-  if (value_size && !(record.value = take_bytes(in, *value_size))) return false;
-  if (header_count) {
-    const auto headers = take_bytes(in, *header_bytes);
-    if (!headers || !valid_headers(*headers, *header_count)) return false;
-    record.headers = HeadersView(static_cast<std::uint32_t>(*header_count), *headers);
-  }
   return true;
 }
 
@@ -184,7 +193,7 @@ inline std::optional<std::int64_t> skip_record(Bytes& in, std::int64_t frame_tim
   RecordView plain;  // one that nobody else sees is never stored, for half the price
   if (decode_plain_record(in, plain)) return frame_time_ms;
   RecordView record;
-  if (!decode_record(in, frame_time_ms, record)) return std::nullopt;
+  if (!decode_any_record(in, frame_time_ms, record)) return std::nullopt;
   return record.timestamp.time_since_epoch().count();
 }
 

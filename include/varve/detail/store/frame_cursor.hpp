@@ -138,6 +138,25 @@ class FrameCursor : public RecordCursor {
     stop = sparse_ || !plain ? 0 : std::min(base_ + count_, end);
   }
 
+  // Like take(), for any record below `end`, also of a sparse frame. `file` is the frame's mapping.
+  // False: the cursor has not moved, and decode() finds out why.
+  bool take_any(std::uint64_t end, const StorageMapping& file) noexcept {
+    end_run();
+    if (exhausted() || truncated()) return false;
+    const std::uint64_t found = offset();
+    if (found < next || found >= end) return false;
+    for (std::size_t line = 0; line <= 128; line += 64)
+      __builtin_prefetch(rest.data() + ahead_bytes + line);
+    Bytes after = rest;
+    if (!decode_any_record(after, base_time_ms_, record) || file.faulted()) return false;
+    rest = after;
+    record.offset = {found};
+    next = found + 1;
+    ++index_;
+    begin_run(end);
+    return true;
+  }
+
   // Accounts for the records that take() has read. Must precede the next decode().
   void end_run() noexcept {
     if (stop == 0) return;
