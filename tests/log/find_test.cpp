@@ -250,5 +250,52 @@ TEST_CASE("find: damage in a crashed log hides no intact record after it", "[log
   }
 }
 
+TEST_CASE("find: agrees with a scan in large batches and many segments", "[log][find]") {
+  const std::uint64_t seed = fresh_seed();
+  CAPTURE(seed);
+  Random random(seed);
+  Options options = small_log();
+  options.segment_bytes = 128u << 10;
+  Log log = open_log(make_memory_storage(), options);
+  const std::string value(200, 'v');
+  std::vector<std::int64_t> times;
+  for (int round = 0; round < 40; ++round) {
+    std::vector<Record> batch(random.between(1, 300), {.value = bytes(value)});
+    for (Record& record : batch) {
+      // Mostly in order, with a few records far ahead of their neighbours.
+      const std::uint64_t time = times.size() + random.below(random.one_in(300) ? 1000 : 20);
+      times.push_back(static_cast<std::int64_t>(time));
+      record.timestamp = at(times.back());
+    }
+    REQUIRE(log.append(batch, os_ack));
+    if (random.one_in(8)) {
+      times.resize(times.size() - random.below(batch.size()));
+      REQUIRE(log.truncate_suffix({times.size()}));
+    }
+    for (int search = 0; search < 25; ++search) {
+      const std::uint64_t back = random.below(search % 2 == 0 ? times.size() : 300);
+      const auto time = static_cast<std::int64_t>(times.size() + 30 - back);
+      REQUIRE(log.find(at(time)).value() == Offset{first_at_or_after(times, time)});
+    }
+  }
+}
+
+TEST_CASE("find: a large batch is walked only once", "[log][find]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Options options = small_log();
+  options.segment_bytes = 1u << 20;
+  Log log = open_log(storage, options);
+  const std::string value(100, 'v');
+  std::vector<Record> batch(5000, {.value = bytes(value)});
+  for (std::size_t i = 0; i < batch.size(); ++i)
+    batch[i].timestamp = at(static_cast<std::int64_t>(i));
+  REQUIRE(log.append(batch));
+  REQUIRE(log.find(at(4999)).value() == Offset{4999});
+  // A search that walked the batch again would notice this.
+  REQUIRE(storage->flip_bit(log.segments().front().file, std::uint64_t{8} * 100'000));
+  CHECK(log.find(at(4000)).value() == Offset{4000});
+  CHECK(fails_with(log.find(at(900)), Errc::corrupt));
+}
+
 }  // namespace
 }  // namespace varve::test

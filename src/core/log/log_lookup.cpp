@@ -1,8 +1,11 @@
 // Log: looking up one record by offset or by time.
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "log/log_impl.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -15,6 +18,38 @@ namespace varve::inline v0 {
 using namespace detail;
 
 namespace {
+
+// Collects TimeMarks while a search reads a segment from one of them on.
+class TimeMarker {
+ public:
+  TimeMarker() = default;  // collects none
+  TimeMarker(std::shared_ptr<const SegmentFile> file, const TimeMark& from, std::uint64_t end)
+      : file_(std::move(file)), newest_ms_(from.newest_ms), end_(end) {}
+
+  void note(const RecordView& record) {
+    if (record.offset.value >= end_) return;
+    if (bytes_ >= TimeMarks::interval_bytes) {
+      marks_.push_back({record.offset.value, newest_ms_});
+      bytes_ = 0;
+    }
+    newest_ms_ = std::max<std::int64_t>(newest_ms_, record.timestamp.time_since_epoch().count());
+    bytes_ +=
+        record_bytes + record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size();
+  }
+
+  // Between small frames the index is as good, and needs no memory.
+  bool is_useful() const noexcept { return marks_.size() >= 3; }
+  void store() const { file_->time_marks->add(marks_); }
+
+ private:
+  static constexpr std::uint64_t record_bytes = 32;  // the work for an empty record
+
+  std::shared_ptr<const SegmentFile> file_;
+  std::int64_t newest_ms_ = no_time;
+  std::uint64_t end_ = 0;
+  std::uint64_t bytes_ = 0;  // since the last mark
+  std::vector<TimeMark> marks_;
+};
 
 class TimeSearch {
  public:
@@ -30,10 +65,14 @@ class TimeSearch {
     std::uint64_t from = core_.marks.start.load(std::memory_order_acquire);
     Offset suspect = offset_max;
     for (;;) {
-      VARVE_TRY_ASSIGN(const OffsetRange range, candidates(from));
+      const auto list = core_.current.list();
+      TimeMarker marker;
+      VARVE_TRY_ASSIGN(const OffsetRange range, candidates(*list, from, marker));
       Reader reader = log_.reader(range.begin);
+      std::optional<Offset> found;
       bool skips = false;
       for (const RecordView& record : reader) {
+        marker.note(record);
         if (record.timestamp < time_) {
           suspect = offset_max;
           from = record.offset.value;
@@ -42,41 +81,49 @@ class TimeSearch {
         } else if (is_from_wrong_clock(record)) {
           suspect = std::min(suspect, record.offset);
         } else {
-          return std::min(suspect, record.offset);
+          found = record.offset;
+          break;
         }
       }
       VARVE_TRY(reader.status());
-      if (!skips) return std::min(suspect, reader.next_offset());
+      // With another list, the reader may have read the segment's replacement.
+      if (marker.is_useful() && core_.current.list() == list) marker.store();
+      if (!skips) return std::min(suspect, found.value_or(reader.next_offset()));
     }
   }
 
  private:
-  // From the first offset that the indexes do not rule out to the end of its segment.
-  Result<OffsetRange> candidates(std::uint64_t from) const {
+  // From the first offset that the indexes do not rule out to the end of its segment. Sets `marker`
+  // if the newest timestamp before that offset is known.
+  Result<OffsetRange> candidates(const SegmentList& list, std::uint64_t from,
+                                 TimeMarker& marker) const {
     const std::int64_t wanted = time_.time_since_epoch().count();
-    const auto list = core_.current.list();
-    SegmentTable::Iterator segment = list->sealed.begin();
-    while (segment != list->sealed.end() &&
-           ((*segment).newest_ms < wanted || (*segment).end_offset <= from))
-      ++segment;
-    std::optional<IndexEntry> entry;
-    std::uint64_t indexed_end = 0;
-    Offset segment_end = offset_max;
-    if (segment != list->sealed.end()) {
-      VARVE_TRY_ASSIGN(const Segment open, core_.segments.open(*segment));
-      from = std::max(from, (*segment).base_offset);
-      segment_end.value = indexed_end = (*segment).end_offset;
-      entry = open.find(time_);
-    } else if (list->active) {
-      from = std::max(from, list->active->segment.meta().base_offset);
-      indexed_end = core_.marks.end.load(std::memory_order_acquire);
-      entry = list->active->segment.find(time_);
-    } else if (!list->sealed.empty()) {
-      from = std::max(from, list->sealed.back().end_offset);
+    SegmentTable::Iterator sealed = list.sealed.skip_older(wanted);
+    while (sealed != list.sealed.end() &&
+           ((*sealed).newest_ms < wanted || (*sealed).end_offset <= from))
+      ++sealed;
+    Segment segment;
+    if (sealed != list.sealed.end()) {
+      VARVE_TRY_ASSIGN(segment, core_.segments.open(*sealed));
+    } else if (list.active) {
+      segment = list.active->segment;
+    } else if (!list.sealed.empty()) {
+      from = std::max(from, list.sealed.back().end_offset);
     }
-    if (entry && entry->offset < indexed_end) from = std::max(from, entry->offset);
     // Indexes include records that readers do not see yet.
-    return OffsetRange{{std::min(from, core_.visible_end(Visible::committed))}, segment_end};
+    const std::uint64_t visible = core_.visible_end(Visible::committed);
+    if (!segment.file()) return OffsetRange{{std::min(from, visible)}, offset_max};
+
+    const SegmentMeta& meta = segment.meta();
+    const std::uint64_t indexed_end =
+        segment.is_growing() ? core_.marks.end.load(std::memory_order_acquire) : meta.end_offset;
+    TimeMark mark{meta.base_offset};
+    if (const auto entry = segment.find(time_); entry && entry->offset < indexed_end)
+      mark = {std::max(entry->offset, mark.offset), entry->newest_ms};
+    mark = segment.file()->time_marks->improve(mark, wanted);
+    from = std::min(std::max(from, mark.offset), visible);
+    if (from == mark.offset) marker = {segment.file(), mark, meta.end_offset};
+    return OffsetRange{{from}, {meta.end_offset}};
   }
 
   // A future timestamp that the application set does not move the log's append time.

@@ -1,6 +1,7 @@
 // SegmentTable: what a log remembers of its segments, in some 20 bytes each instead of 96.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -71,6 +72,12 @@ class SegmentTable {
     return count;
   }
 
+  // Skips to a few segments before the first whose newest record is at or after that time.
+  Iterator skip_older(std::int64_t time_ms) const noexcept {
+    const auto groups = std::ranges::lower_bound(newest_, time_ms) - newest_.begin();
+    return {*this, static_cast<std::size_t>(groups) * restart_interval};
+  }
+
   void make_room();  // so that the next push_back() does not allocate
   void push_back(const SegmentMeta& segment);
 
@@ -79,6 +86,7 @@ class SegmentTable {
 
   std::vector<std::byte> bytes_{};
   std::vector<std::uint32_t> restarts_{};  // where in there those are that are told in full
+  std::vector<std::int64_t> newest_{};     // for each restart: the greatest time before the next
   std::size_t size_ = 0;
   SegmentMeta last_{};
 };
@@ -117,6 +125,7 @@ inline SegmentTable::SegmentTable(std::span<const SegmentMeta> segments) {
   for (const SegmentMeta& segment : segments) push_back(segment);
   bytes_.shrink_to_fit();
   restarts_.shrink_to_fit();
+  newest_.shrink_to_fit();
 }
 
 inline std::vector<SegmentMeta> SegmentTable::all() const {
@@ -129,6 +138,7 @@ inline std::vector<SegmentMeta> SegmentTable::all() const {
 inline void SegmentTable::make_room() {
   bytes_.reserve(bytes_.size() + told_bytes_max);
   restarts_.reserve(restarts_.size() + 1);
+  newest_.reserve(newest_.size() + 1);
 }
 
 inline void SegmentTable::push_back(const SegmentMeta& segment) {
@@ -155,8 +165,12 @@ inline void SegmentTable::push_back(const SegmentMeta& segment) {
     out = put_varint(out, segment.replaced->last_id);
     out = put_varint(out, segment.replaced->last_end);
   }
-  if (restart) restarts_.push_back(static_cast<std::uint32_t>(bytes_.size()));
+  if (restart) {
+    restarts_.push_back(static_cast<std::uint32_t>(bytes_.size()));
+    newest_.push_back(newest_.empty() ? no_time : newest_.back());
+  }
   bytes_.insert(bytes_.end(), told.data(), out);
+  newest_.back() = std::max(newest_.back(), segment.newest_ms);
   last_ = segment;
   ++size_;
 }

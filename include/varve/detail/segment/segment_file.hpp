@@ -12,6 +12,7 @@
 #include "varve/detail/base/error_names.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/index/time_marks.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/block_sums.hpp"
 #include "varve/detail/store/byte_source.hpp"
@@ -76,6 +77,7 @@ struct SegmentFile {
   std::unique_ptr<PopulatedBlocks> populated{};  // of it, if it is for reading
   std::unique_ptr<PopulatedBlocks> sought{};     // see MappedSource::expect
   std::unique_ptr<BlockSums> block_sums{};       // of it
+  std::unique_ptr<TimeMarks> time_marks{};       // of it
   SegmentHeader header{};
 
   // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
@@ -112,6 +114,7 @@ struct SegmentFile {
     if (mode == MapMode::read) populated = std::make_unique<PopulatedBlocks>(mapping->size());
     sought = std::make_unique<PopulatedBlocks>(mapping->size());
     block_sums = std::make_unique<BlockSums>(mapping->size());
+    time_marks = std::make_unique<TimeMarks>();
     return {};
   }
 };
