@@ -70,7 +70,12 @@ class CheckpointReader {
 
   // Returns the next piece of the state without copying it, or no bytes after the last. The piece
   // is valid until the next read.
-  Result<Bytes> next() & { return rest_.empty() ? source_->next() : std::exchange(rest_, {}); }
+  Result<Bytes> next() & {
+    if (!rest_.empty()) return std::exchange(rest_, {});
+    Result<Bytes> piece = source_->next();
+    if (piece) unread_bytes_ -= std::min<std::uint64_t>(piece->size(), unread_bytes_);
+    return piece;
+  }
 
   // Fills `out` and returns the number of bytes, which is less only at the end of the state.
   Result<std::size_t> read(std::span<std::byte> out) {
@@ -93,6 +98,7 @@ class CheckpointReader {
       const Result<Bytes> piece = next();
       if (!piece) return piece.error();
       if (piece->empty()) return all;
+      if (all.empty()) all.reserve(piece->size() + static_cast<std::size_t>(unread_bytes_));
       all.append(text(*piece));
     }
   }
@@ -100,7 +106,8 @@ class CheckpointReader {
  private:
   CheckpointInfo info_;
   std::unique_ptr<Source> source_;
-  Bytes rest_{};  // of the last piece
+  Bytes rest_{};                              // of the last piece
+  std::uint64_t unread_bytes_ = info_.bytes;  // in the source
 };
 
 // Writes the whole state. An error or exception abandons the checkpoint, and is passed on.

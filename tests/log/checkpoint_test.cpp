@@ -247,5 +247,17 @@ TEST_CASE("checkpoint: skip_to within the log truncates the prefix", "[checkpoin
   CHECK(fails_with(reader.checkpoint({70}, bytes("state")), Errc::read_only));
 }
 
+TEST_CASE("checkpoint: read_all allocates the rest of the state at once", "[log][checkpoint]") {
+  Log log = open_log(make_memory_storage());
+  const std::string state(1'100'000, 's');
+  REQUIRE(log.checkpoint({0}, [&](CheckpointWriter& out) { return out.write(bytes(state)); }));
+  CheckpointReader reader = log.last_checkpoint().value().value();
+  std::vector<std::byte> first(GENERATE(0u, 500'000u));
+  REQUIRE(reader.read(first).value() == first.size());
+  const std::string rest = reader.read_all().value();
+  CHECK(rest.size() == state.size() - first.size());
+  CHECK(rest.capacity() < rest.size() + 64);
+}
+
 }  // namespace
 }  // namespace varve
