@@ -26,33 +26,34 @@ Result<KeyMap> KeyMap::make(std::uint64_t bytes, std::uint64_t keys, std::uint64
   return map;
 }
 
-KeyMap::Slot& KeyMap::slot_of(Bytes key, std::uint64_t& low, std::uint64_t& high) const noexcept {
+KeyMap::Hash KeyMap::hash(Bytes key) const noexcept {
   const XXH128_hash_t hash = XXH3_128bits_withSeed(key.data(), key.size(), seed_);
-  low = hash.low64;
-  high = hash.high64;
-  for (std::size_t at = static_cast<std::size_t>(low % slots_count_);;
-       at = at + 1 == slots_count_ ? 0 : at + 1) {
+  const auto slot = static_cast<std::size_t>(hash.low64 % slots_count_);
+  // A search often goes on into the next cache line.
+  __builtin_prefetch(&slots_[slot]);
+  __builtin_prefetch(&slots_[std::min(slot + 3, slots_count_ - 1)]);
+  return {hash.low64, hash.high64, slot};
+}
+
+KeyMap::Slot& KeyMap::slot_of(const Hash& key) const noexcept {
+  for (std::size_t at = key.slot;; at = at + 1 == slots_count_ ? 0 : at + 1) {
     Slot& slot = slots_[at];
-    if (slot.next == 0 || (slot.low == low && slot.high == high)) return slot;
+    if (slot.next == 0 || (slot.low == key.low && slot.high == key.high)) return slot;
   }
 }
 
-bool KeyMap::put(Bytes key, std::uint64_t offset) noexcept {
-  std::uint64_t low = 0;
-  std::uint64_t high = 0;
-  Slot& slot = slot_of(key, low, high);
+bool KeyMap::put(const Hash& key, std::uint64_t offset) noexcept {
+  Slot& slot = slot_of(key);
   if (slot.next == 0) {
     if (size_ + 1 > slots_count_ * 3 / 4) return false;
     ++size_;
   }
-  slot = {low, high, offset + 1};
+  slot = {key.low, key.high, offset + 1};
   return true;
 }
 
-std::optional<std::uint64_t> KeyMap::find(Bytes key) const noexcept {
-  std::uint64_t low = 0;
-  std::uint64_t high = 0;
-  const Slot& slot = slot_of(key, low, high);
+std::optional<std::uint64_t> KeyMap::find(const Hash& key) const noexcept {
+  const Slot& slot = slot_of(key);
   if (slot.next == 0) return std::nullopt;
   return slot.next - 1;
 }

@@ -3,9 +3,11 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "support/catch.hpp"
 #include "support/workload.hpp"
+#include "varve/detail/compaction/hashed_records.hpp"
 
 namespace varve::detail {
 namespace {
@@ -54,6 +56,33 @@ TEST_CASE("key map: memory is what is needed, and no more than is allowed", "[ke
     for (std::uint64_t key = 0; key < keys; ++key)
       REQUIRE(fitting->put(bytes(std::to_string(key)), key));
   }
+}
+
+TEST_CASE("key map: keys that are hashed ahead stay with their records", "[keymap]") {
+  const std::uint32_t intact = GENERATE(0u, 1u, 15u, 16u, 17u, 40u);
+  std::vector<std::byte> body(1000);
+  std::byte* out = body.data();
+  for (std::uint32_t i = 0; i < intact; ++i) {
+    const std::string key = std::to_string(i);
+    const Record record{.key = bytes(key)};
+    out = encode_record(out, record, measure(record), 0, 0);
+  }
+  *out++ = std::byte{0xFF};  // a malformed one
+  const Frame frame{.state = FrameState::open,
+                    .header = {.base_offset = 100},
+                    .body = Bytes(body.data(), out),
+                    .count = intact + 1};
+  const FrameRecords records = FrameRecords::parse(frame).value();
+  KeyMap map = KeyMap::make(1u << 20, 40, 1).value();
+  HashedRecords hashed;
+  hashed.start(records, &map);
+  for (std::uint32_t i = 0; i < intact; ++i) {
+    const HashedRecord* const record = hashed.next();
+    REQUIRE(record != nullptr);
+    REQUIRE(map.put(record->key, record->view.offset.value));
+    CHECK(map.find(bytes(std::to_string(i))) == 100 + i);
+  }
+  CHECK(hashed.next() == nullptr);
 }
 
 }  // namespace

@@ -166,6 +166,7 @@ class Compactor {
 
   std::optional<KeySpill> spill_{};  // instead of the map
   std::optional<KeyMap> map_{};
+  HashedRecords hashed_{};
   std::uint64_t map_end_ = 0;  // it knows the keys of [cleaned_, map_end_)
   std::vector<Plan> plans_{};
   std::vector<Group> groups_{};
@@ -265,13 +266,13 @@ inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& 
   if (judge_.is_discarded(*plain)) return true;
   VARVE_TRY_ASSIGN(const auto held, judge_.records_of(*plain, meta));
   if (!held) return false;
-  Bytes left = held->records();
-  RecordView record;
+  hashed_.start(*held, map_ ? &*map_ : nullptr);
   for (std::uint32_t i = 0; i < frame.count; ++i) {
-    if (!decode_record(left, held->base_time_ms(), record)) return false;
-    const std::uint64_t offset = held->offset_of(i);
-    if (offset < from || !record.key) continue;
-    if (spill_ ? spill_->put(*record.key, offset) : map_->put(*record.key, offset)) continue;
+    const HashedRecord* const record = hashed_.next();
+    if (record == nullptr) return false;
+    const std::uint64_t offset = record->view.offset.value;
+    if (offset < from || !record->view.key) continue;
+    if (spill_ ? spill_->put(*record->view.key, offset) : map_->put(record->key, offset)) continue;
     left_out = offset;
     return false;
   }

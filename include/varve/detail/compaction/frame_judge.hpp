@@ -11,6 +11,7 @@
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/compaction/batch_pass.hpp"
+#include "varve/detail/compaction/hashed_records.hpp"
 #include "varve/detail/compaction/key_map.hpp"
 #include "varve/detail/compaction/key_spill.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
@@ -74,7 +75,7 @@ class FrameJudge {
  private:
   enum class Verdict : std::uint8_t { keep, superseded, expired, held };
 
-  Result<Verdict> verdict(const RecordView& record, std::int64_t horizon_ms,
+  Result<Verdict> verdict(const HashedRecord& hashed, std::int64_t horizon_ms,
                           bool tombstones_may_go) const;
 
   static std::int64_t add_time(std::int64_t time_ms, std::chrono::milliseconds more) noexcept {
@@ -97,6 +98,7 @@ class FrameJudge {
   std::int64_t log_time_ms_ = no_time;
   std::vector<std::byte> unpacked_{};  // the records of the last compressed frame
   std::vector<std::byte> decrypted_{};
+  HashedRecords hashed_{};
 };
 
 inline Result<std::optional<Frame>> FrameJudge::decrypt(const Frame& frame,
@@ -135,15 +137,16 @@ inline void FrameJudge::apply_expiry(const Frame& frame, JudgedFrame& judged) {
     judged = {.superseded = frame.count, .sequences = 1, .changed = true};
 }
 
-inline Result<FrameJudge::Verdict> FrameJudge::verdict(const RecordView& record,
+inline Result<FrameJudge::Verdict> FrameJudge::verdict(const HashedRecord& hashed,
                                                        std::int64_t horizon_ms,
                                                        bool tombstones_may_go) const {
+  const RecordView& record = hashed.view;
   const std::uint64_t offset = record.offset.value;
   if (!record.key || offset >= map_end_) return Verdict::keep;
   if (spill_ != nullptr) {
     VARVE_TRY_ASSIGN(const bool superseded, spill_->is_superseded(offset));
     if (superseded) return Verdict::superseded;
-  } else if (const auto latest = map_->find(*record.key); latest && *latest > offset) {
+  } else if (const auto latest = map_->find(hashed.key); latest && *latest > offset) {
     return Verdict::superseded;
   }
   const bool over = !record.value && horizon_ms != no_time && expiry_ms_ >= horizon_ms;
@@ -178,20 +181,19 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
   if (!records) return false;
   judged.sequences = records->sequences();
   judged.base_time_ms = records->base_time_ms();
-  Bytes left = records->records();
-  RecordView record;
+  hashed_.start(*records, map_);
   bool all_seen = true;  // tombstones
   const bool needs_keys = how_.remove_keyless && !batches_.is_control(frame);
   for (std::uint32_t i = 0; i < frame.count; ++i) {
-    const Bytes before = left;
-    if (!decode_record(left, judged.base_time_ms, record)) return false;
-    record.offset = {records->offset_of(i)};
+    const HashedRecord* const hashed = hashed_.next();
+    if (hashed == nullptr) return false;
+    const RecordView& record = hashed->view;
     if (needs_keys && !record.key) {
       ++judged.superseded;
       continue;
     }
     VARVE_TRY_ASSIGN(const Verdict found,
-                     verdict(record, records->horizon_ms(), tombstones_may_go));
+                     verdict(*hashed, records->horizon_ms(), tombstones_may_go));
     switch (found) {
       case Verdict::superseded:
         ++judged.superseded;
@@ -211,7 +213,7 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
     }
     judged.newest_ms =
         std::max<std::int64_t>(judged.newest_ms, record.timestamp.time_since_epoch().count());
-    judged.kept.push_back({record.offset.value, before.first(before.size() - left.size())});
+    judged.kept.push_back({record.offset.value, hashed->bytes});
     judged.bytes += judged.kept.back().bytes.size();
   }
   if (judged.tombstones > 0) {

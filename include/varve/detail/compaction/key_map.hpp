@@ -23,12 +23,24 @@ class VARVE_EXPORT KeyMap {
   // `seed` is random. Errors: ENOMEM.
   static Result<KeyMap> make(std::uint64_t bytes, std::uint64_t keys, std::uint64_t seed);
 
+  struct Hash {
+    std::uint64_t low = 0;
+    std::uint64_t high = 0;
+    std::size_t slot = 0;  // the first to look at
+  };
+
+  // Also starts to load the key's slot. The cache misses overlap if several keys are hashed before
+  // the first is used.
+  Hash hash(Bytes key) const noexcept;
+
   // Notes that `key` has a record at `offset`, which is above all noted so far. False, and nothing
   // noted, if there is no room for another key.
-  bool put(Bytes key, std::uint64_t offset) noexcept;
+  bool put(const Hash& key, std::uint64_t offset) noexcept;
+  bool put(Bytes key, std::uint64_t offset) noexcept { return put(hash(key), offset); }
 
   // The offset noted last for the key.
-  std::optional<std::uint64_t> find(Bytes key) const noexcept;
+  std::optional<std::uint64_t> find(const Hash& key) const noexcept;
+  std::optional<std::uint64_t> find(Bytes key) const noexcept { return find(hash(key)); }
 
   std::size_t size() const noexcept { return size_; }
   std::size_t bytes() const noexcept { return slots_count_ * slot_bytes; }
@@ -41,7 +53,7 @@ class VARVE_EXPORT KeyMap {
   };
   static_assert(sizeof(Slot) == slot_bytes);
 
-  Slot& slot_of(Bytes key, std::uint64_t& low, std::uint64_t& high) const noexcept;
+  Slot& slot_of(const Hash& key) const noexcept;
 
   std::unique_ptr<Slot[]> slots_{};
   std::size_t slots_count_ = 0;

@@ -180,7 +180,7 @@ inline bool decode_any_record(Bytes& in, std::int64_t frame_time_ms, RecordView&
 }
 
 // Takes a record off the front of `in` and fills what the bytes say of it; offset, epoch and append
-// time are the frame's to tell. False if the bytes are no record; nothing is allocated.
+// time are the frame's to tell. False, and `in` unchanged, if the bytes are no record.
 inline bool decode_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
   if (!decode_plain_record(in, record)) return decode_any_record(in, frame_time_ms, record);
   record.timestamp = Timestamp(std::chrono::milliseconds(frame_time_ms));
