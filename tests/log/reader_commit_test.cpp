@@ -1,5 +1,6 @@
 // What a named reader's commit writes, and what is left of it after a crash.
 #include <chrono>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <optional>
@@ -11,6 +12,7 @@
 #include "support/log_tools.hpp"
 #include "support/paths.hpp"
 #include "support/storage_files.hpp"
+#include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 
@@ -174,6 +176,28 @@ TEST_CASE("reader commit: survives a move back, a pin and a damaged copy", "[log
   }
   REQUIRE(finish_job(reader));
   CHECK(rig.after_power_loss() == Offset{6});
+}
+
+TEST_CASE("reader commit: unsynced ones open the file once, and notice every change to it",
+          "[log][named_reader]") {
+  const TempDir directory;
+  const std::filesystem::path path = directory.path() / pin_file;
+  const auto storage = std::make_shared<FaultyStorage>(open_file_storage(directory.path()).value());
+  Log log = open_log(storage);
+  for (int job = 0; job < 10; ++job) REQUIRE(append_text(log, "job"));
+  Reader reader = log.open_reader("a/b", {.ack = Ack::os}).value();
+  const std::uint64_t opens = storage->calls(StorageOp::open);
+  for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
+  CHECK(storage->calls(StorageOp::open) == opens + 1);
+  SECTION("a pin") { REQUIRE(open_log(directory.path(), read_only()).pin("a/b", {9})); }
+  SECTION("its deletion") { std::filesystem::remove(path); }
+  SECTION("its replacement by a copy") {
+    const std::string content = read_file(path);
+    std::filesystem::remove(path);
+    write_file(path, content);
+  }
+  REQUIRE(finish_job(reader));
+  CHECK(Rig::position(open_log(directory.path(), read_only())) == Offset{6});
 }
 
 TEST_CASE("reader commit: revision 1 of the file is written byte for byte", "[log][golden]") {

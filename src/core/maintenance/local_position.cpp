@@ -68,6 +68,7 @@ Result<void> LocalPosition::move_to(Offset offset, Epoch epoch, Ack ack) {
   const auto advanced = try_advance(offset, epoch, ack);
   if (advanced.has_value() && *advanced) return {};
   slots_ = {};
+  kept_file_.reset();
   return advanced.has_value() ? rewrite(offset, epoch) : advanced.error();
 }
 
@@ -75,7 +76,7 @@ Result<void> LocalPosition::move_to(Offset offset, Epoch epoch, Ack ack) {
 Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
   const Timestamp time = now();
   if (!can_advance(offset, epoch, time)) return false;
-  VARVE_TRY_ASSIGN(const auto file, open_unchanged());
+  VARVE_TRY_ASSIGN(auto file, open_unchanged());
   if (!file) return false;
   ReaderPin next{{name_, offset, time, latest_.pin.expire_after}, epoch.value, /*is_commit=*/true};
   const std::size_t spare = 1 - durable_slot_;
@@ -90,6 +91,7 @@ Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
     VARVE_TRY(file->retire(durable_slot_));
     slots_.at(std::exchange(durable_slot_, spare)).reset();
   } else {
+    kept_file_ = std::move(file);
     return true;
   }
   // If the old position has expired during the sync, retention may have missed the new one.
@@ -118,9 +120,12 @@ bool LocalPosition::passes_segment(Offset offset) const {
 }
 
 // Returns nullopt if Log::pin, or another program, has changed or deleted the file.
-Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() const {
-  VARVE_TRY_ASSIGN(auto file,
-                   ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
+Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() {
+  std::optional<ReaderFile> file = std::exchange(kept_file_, std::nullopt);
+  if (!file || !file->is_named()) {
+    VARVE_TRY_ASSIGN(file,
+                     ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
+  }
   if (!file) return file;
   const auto found = file->read();
   if (!found || *found != slots_) file.reset();
@@ -206,11 +211,12 @@ void LocalPosition::close() noexcept {
   const std::lock_guard lock(mutex_);
   renewer = std::move(renewer_);
   closed_ = true;
-  if (slots_[0] == slots_[1] || core_->failure.happened()) return;
   (void)guarded([&] {
+    if (slots_[0] == slots_[1] || core_->failure.happened()) return;
     const auto file = open_unchanged();
     if (file.has_value() && *file && write_both(**file)) core_->position_moved(latest_.pin.offset);
   });
+  kept_file_.reset();
 }
 
 Timestamp LocalPosition::now() const {

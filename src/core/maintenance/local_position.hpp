@@ -48,7 +48,7 @@ class LocalPosition final : public ReaderPosition {
   Result<void> move_to(Offset offset, Epoch epoch, Ack ack);
   Result<bool> try_advance(Offset offset, Epoch epoch, Ack ack);
   Result<void> rewrite(Offset offset, Epoch epoch);
-  Result<std::optional<ReaderFile>> open_unchanged() const;
+  Result<std::optional<ReaderFile>> open_unchanged();
   Result<void> write_both(const ReaderFile& file);
   bool can_advance(Offset offset, Epoch epoch, Timestamp now) const;
   bool passes_segment(Offset offset) const;
@@ -64,10 +64,11 @@ class LocalPosition final : public ReaderPosition {
   std::atomic<std::chrono::milliseconds> tend_interval_{};
 
   std::mutex mutex_;
-  ReaderPin latest_{};            // the last commit
-  ReaderPin durable_{};           // the last one that was synced
-  std::size_t durable_slot_ = 0;  // holds `durable_`
-  ReaderSlots slots_{};           // what the file holds; both are empty if that is unknown
+  ReaderPin latest_{};                     // the last commit
+  ReaderPin durable_{};                    // the last one that was synced
+  std::size_t durable_slot_ = 0;           // holds `durable_`
+  ReaderSlots slots_{};                    // what the file holds; both are empty if that is unknown
+  std::optional<ReaderFile> kept_file_{};  // from an unsynced commit until the next
   bool closed_ = false;
   std::unique_ptr<Renewer> renewer_{};  // from the first renewal until close()
 };

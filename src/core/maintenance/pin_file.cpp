@@ -357,13 +357,14 @@ Result<ReaderSlots> ReaderFile::decode(Bytes content) const {
 }
 
 Result<ReaderSlots> ReaderFile::read() const {
-  std::vector<std::byte> content(2 * reader_slot_bytes);
+  std::array<std::byte, 2 * reader_slot_bytes> content;
   // One read can overlap the writes of both copies, so damage counts only if it persists.
   for (int attempt = 1; attempt <= attempts_beside_writer; ++attempt) {
     VARVE_TRY_ASSIGN(const std::size_t size, file_->read_at({0}, content));
     if (attempt == attempts_beside_writer)
       for (const std::size_t position : {std::size_t{0}, reader_slot_bytes})
-        if (content[position] == retired_mark[0]) content[position] = std::byte{'V'};
+        if (position < size && content[position] == retired_mark[0])
+          content[position] = std::byte{'V'};
     VARVE_TRY_ASSIGN(ReaderSlots slots, decode(Bytes(content).first(size)));
     if (slots[0] || slots[1]) return slots;
   }

@@ -83,6 +83,9 @@ class ReaderFile {
   // is no other. Errors: as PinFile::recover().
   Result<ReaderSlots> read() const;
 
+  // False if the file was deleted or replaced since it was opened.
+  bool is_named() const { return file_->is_named(name_); }
+
   Result<void> write(std::size_t slot, const ReaderPin& stored) const;
   Result<void> retire(std::size_t slot) const;
   Result<void> sync() const { return file_->sync(); }

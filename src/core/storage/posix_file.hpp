@@ -66,7 +66,14 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   bool is_named(std::string_view name) const override {
     const auto use = directory_->try_use();
     if (!use) return true;
-    return detail::is_named(*directory_, fd_, std::string(name));
+    const std::string own(name);
+    // Saves a system call for each commit of a named reader.
+    std::call_once(identified_, [this] {
+      if (const auto status = status_of(fd_, path_)) identity_ = *status;
+    });
+    const auto named = status_at(*directory_, own);
+    if (fd_ && named && identity_ && same_file(*identity_, *named)) return true;
+    return detail::is_named(*directory_, fd_, own);
   }
 
   Result<void> sync() override {
@@ -134,6 +141,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   mutable std::once_flag opened_direct_;
   mutable Descriptor direct_;  // for write_uncached(); invalid where there is no direct I/O
   std::atomic<bool> refuses_direct_{false};
+  mutable std::once_flag identified_;
+  mutable std::optional<struct stat> identity_;
   bool closes_ = false;  // when idle, because it is mapped for writing
   std::string present_name_;
   IdleFile idle_;
