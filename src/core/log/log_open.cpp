@@ -352,7 +352,7 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage, journal));
   storage = view.storage;
   journal_damage = view.damage;
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*storage, options));
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*storage, options));
   report = recovered.report;
   if (journal_damage) report.lost.push_back(*journal_damage);
   core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));

@@ -48,9 +48,24 @@ SegmentMeta Follower::active_meta() {
   if (!walk_) return meta;
   meta.end_offset = end_.next_offset;
   meta.end_position = static_cast<std::uint32_t>(walk_->state().position.value);
+  find_newest_time();
   if (growing_) (void)walk_->read();  // for the times of the records that it has got since
-  meta.newest_ms = walk_->newest_ms();
+  meta.newest_ms = skimmed_ ? no_time : walk_->newest_ms();
   return meta;
+}
+
+// Reads the frames that opening has skimmed. If that fails, the time stays the greatest possible,
+// so that no search passes over the segment.
+void Follower::find_newest_time() {
+  if (!skimmed_) return;
+  SegmentState state = walk_->state();
+  MappedSource source = file_->source(state.position);
+  const auto scan = scan_segment(source, *file_, state.position.value, meta_.start(),
+                                 {.stop = state.position.value, .live = true});
+  if (!scan) return;
+  state.newest_ms = scan->far_end.newest_ms;
+  walk_ = SegmentWalk(walk_->frames(), state, walk_->ended());
+  skimmed_ = false;
 }
 
 Result<void> Follower::adopt(Recovered recovered) {
@@ -134,6 +149,7 @@ void Follower::follow(TailSegment segment, SegmentList& list) {
   file_ = std::move(segment.file);
   meta_ = segment.meta;
   index_ = segment.index;
+  skimmed_ = segment.scan.skimmed;
   source_.emplace(*file_->mapping, Position{segment.file_size}, nullptr, std::move(name));
   SegmentState state = segment.scan.far_end;
   // An open frame may have grown since, or be sealed by now: read it again.
@@ -345,6 +361,7 @@ Result<void> Follower::map_again() {
   same.index = index_;
   same.scan.far_end = walk_->state();
   same.scan.far_ended = walk_->ended();
+  same.scan.skimmed = skimmed_;
   growing_.reset();
   follow_and_publish(std::move(same), new_shared<SegmentList>(*core_.current.list()));
   return {};
@@ -468,6 +485,7 @@ Result<bool> Follower::enter_successor() {
   next.meta.base_position = end_.next_position;
   auto list = new_shared<SegmentList>(*core_.current.list());
   if (walk_) {
+    find_newest_time();
     meta_.end_offset = end_.next_offset;
     meta_.end_sequence = end_.next_sequence;
     meta_.end_position = static_cast<std::uint32_t>(walk_->state().position.value);
@@ -510,7 +528,7 @@ Result<bool> Follower::reload() {
   replaced_ = was_replaced(*manifest, file_gone);
   if (replaced_) return log_replaced();
   if (manifest->generation == generation_) return false;
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*core_.storage, core_.options));
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*core_.storage, core_.options));
   VARVE_TRY(adopt(std::move(recovered)));
   return true;
 }

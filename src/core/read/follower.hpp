@@ -49,6 +49,7 @@ class Follower final : public Refresher {
   void follow(TailSegment segment, SegmentList& list);
   void follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list);
   std::optional<Truncations::Range> find_truncation(const Manifest& manifest);
+  void find_newest_time();
   Result<void> catch_up();
   Result<void> take_in();
   Result<void> walk();
@@ -88,6 +89,7 @@ class Follower final : public Refresher {
   std::shared_ptr<GrowingIndex> index_{};
   std::optional<MappedSource> source_{};
   std::optional<SegmentWalk> walk_{};
+  bool skimmed_ = false;                   // so the walk does not know the greatest timestamp
   std::optional<GrowingFrame> growing_{};  // at the walk's position
   std::uint64_t durability_ = 0;           // the last word of it
   std::uint32_t held_mark_ = no_held_mark;

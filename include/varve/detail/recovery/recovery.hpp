@@ -55,7 +55,15 @@ Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& op
                                       std::uint64_t resumable_lease);
 
 // The same for reading only: changes nothing, and goes on in the face of damage.
-Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options);
+Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options,
+                                      TailCheck check = TailCheck::records);
+
+// The same for a caller that verifies the records when it reads them. A running writer leaves no
+// torn frame, so its headers tell the end. It must have run before the manifest is read.
+inline Result<Recovered> recover_for_following(StorageBackend& storage, const Options& options) {
+  return recover_for_reading(
+      storage, options, storage.has_running_writer() ? TailCheck::headers : TailCheck::records);
+}
 
 inline Manifest new_manifest(const Options& options) {
   Manifest manifest;
@@ -134,13 +142,14 @@ inline Result<Structure> look_at(StorageBackend& storage) {
 }
 
 inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure,
-                                    const Options& options,
-                                    SurveyFor purpose = SurveyFor::reading) {
+                                    const Options& options, SurveyFor purpose,
+                                    TailCheck check = TailCheck::records) {
   const Inventory& inventory = structure.inventory;
   structure.manifest.take_as_cut();
   VARVE_TRY(check_manifest(storage, structure.exists ? &structure.manifest : nullptr, inventory));
   if (!structure.exists) return no_log(storage, inventory, "there is no log here");
-  VARVE_TRY_ASSIGN(Survey found, survey(storage, structure.manifest, inventory, options, purpose));
+  VARVE_TRY_ASSIGN(Survey found,
+                   survey(storage, structure.manifest, inventory, options, purpose, check));
 
   Recovered recovered;
   recovered.report = report_of(found);
@@ -168,14 +177,16 @@ inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure
   return recovered;
 }
 
-inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options) {
+inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options,
+                                             TailCheck check) {
   VARVE_TRY_ASSIGN(Structure structure, look_at(storage));
   // A change by a writer meanwhile looks like damage. So damage counts only if it is found twice
   // with nothing changed in between.
   std::optional<std::uint64_t> end_before;
   for (int attempt = 1;; ++attempt) {
-    auto recovered = recover_as(storage, structure, options);
+    auto recovered = recover_as(storage, structure, options, SurveyFor::reading, check);
     if (recovered && recovered->report.lost.empty()) return recovered;
+    check = TailCheck::records;  // a report of damage lists all of it
     VARVE_TRY_ASSIGN(Structure now, look_at(storage));
     const std::uint64_t end = recovered ? recovered->end.next_position : 0;
     if (attempt == attempts_beside_writer || (now == structure && end_before == end))

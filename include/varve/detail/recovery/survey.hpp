@@ -38,16 +38,20 @@ enum class SurveyFor : std::uint8_t {
   marked_replica,  // the same for a manifest with a sync mark: an idle tail needs no flush
 };
 
+// What is verified of the last segment's frames.
+enum class TailCheck : std::uint8_t { records, headers };
+
 // Reads the manifest and, unless it says that the log was closed properly, scans the tail. Errors:
 // Errc::corrupt for what not even reading can get around (no manifest, a missing segment, ...).
 Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-                      const Options& options, SurveyFor purpose);
+                      const Options& options, SurveyFor purpose,
+                      TailCheck check = TailCheck::records);
 
 class Surveyor {
  public:
   Surveyor(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-           const Options& options, SurveyFor purpose)
-      : storage_(storage), options_(options), purpose_(purpose) {
+           const Options& options, SurveyFor purpose, TailCheck check)
+      : storage_(storage), options_(options), purpose_(purpose), check_(check) {
     found_.manifest = manifest;
     found_.inventory = std::move(inventory);
   }
@@ -269,6 +273,9 @@ class Surveyor {
       options.live = !writing_;
       options.has_writer =
           !writing_ && segment.file->header.is_reused() && storage_.has_running_writer();
+      // A short segment is verified as quickly, and its times are then known.
+      if (check_ == TailCheck::headers && &segment == &found_.tail.back())
+        options.skim_from = {64u << 10};
       options.adopt_sequence = !segment.listed;
       segment.meta.base_sequence = sequence;
       VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
@@ -346,6 +353,7 @@ class Surveyor {
   StorageBackend& storage_;
   const Options& options_;
   SurveyFor purpose_;
+  TailCheck check_;
   bool writing_ = purpose_ == SurveyFor::writing || purpose_ == SurveyFor::marked_replica;
   Survey found_{};
   LogEnd end_{};
@@ -353,8 +361,8 @@ class Surveyor {
 };
 
 inline Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
-                             const Options& options, SurveyFor purpose) {
-  return Surveyor(storage, manifest, std::move(inventory), options, purpose).run();
+                             const Options& options, SurveyFor purpose, TailCheck check) {
+  return Surveyor(storage, manifest, std::move(inventory), options, purpose, check).run();
 }
 
 }  // namespace varve::inline v0::detail

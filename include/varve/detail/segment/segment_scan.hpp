@@ -49,7 +49,8 @@ struct SegmentScan {
   std::uint64_t first_sequence = 0;  // what the first frame was expected to have, or had
   std::uint32_t epoch = 0;           // the greatest of any valid frame
   std::uint64_t frames = 0;
-  std::uint64_t records = 0;
+  std::uint64_t records = 0;      // that were verified
+  bool skimmed = false;           // some were not, so the greatest timestamps are unknown
   CompressedFrames compressed{};  // of all that are good, after damage too
   bool open_frame = false;        // its last frame was left open
   SegmentState before_open{};     // where that starts
@@ -79,6 +80,8 @@ struct ScanOptions {
   bool adopt_sequence = false;  // the first frame says what its sequence number is
   bool live = false;        // a writer may be at work: look twice before calling anything broken
   bool has_writer = false;  // one is known to run, so an open frame is the end of a reused file
+  // From here on only the headers of the unbroken run are verified; see SegmentWalk::skim().
+  Position skim_from{~std::uint64_t{0}};
   GrowingIndex* index = nullptr;  // gets the frames of the unbroken run
   bool index_after = false;       // and those after it
   std::function<bool(const Frame&)>
@@ -139,8 +142,25 @@ class Scanner {
     return {};
   }
 
+  // Returns whether it has passed a frame.
+  Result<bool> skim_frame() {
+    if (walk_.state().position < options_.skim_from) return false;
+    VARVE_TRY_ASSIGN(const auto frame, walk_.skim());
+    if (!frame) return false;
+    note_proof(*frame);
+    add_to_index(*frame);
+    walk_.accept(*frame);
+    ++scan_.frames;
+    scan_.skimmed = true;
+    scan_.open_frame = false;
+    open_.reset();
+    return true;
+  }
+
   Result<void> unbroken_run() {
     while (walk_.state().position < limit_ && !walk_.ended()) {
+      VARVE_TRY_ASSIGN(const bool skimmed, skim_frame());
+      if (skimmed) continue;
       VARVE_TRY_ASSIGN(const Frame frame, walk_.read());
       note_proof(frame);
       if (!frame.good()) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <limits>
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/control_frame.hpp"
@@ -38,6 +39,19 @@ class SegmentWalk {
     return frame;
   }
 
+  // Like read(), but takes a sealed frame of records by its header. The greatest timestamp is then
+  // unknown, and counts as the greatest possible. Nullopt: call read().
+  Result<std::optional<Frame>> skim() {
+    VARVE_TRY_ASSIGN(Frame frame, frames_.read_unverified(state_.position));
+    if (!frame.header_valid || frame.header.is_control() || frame.header.is_compacted() ||
+        frame.count == 0 || check_place(frame) != nullptr)
+      return std::optional<Frame>();
+    frame.state = FrameState::sealed;
+    newest_ms_ = std::numeric_limits<std::int64_t>::max();
+    sequences_ = 1;
+    return std::optional(frame);
+  }
+
   // The greatest timestamp up to and including the frame that read() returned last.
   std::int64_t newest_ms() const noexcept { return std::max(state_.newest_ms, newest_ms_); }
 
@@ -70,9 +84,14 @@ class SegmentWalk {
  private:
   // What is wrong with a verified frame here, or nullptr.
   const char* check(const Frame& frame) noexcept {
-    const FrameHeader& header = frame.header;
     newest_ms_ = state_.newest_ms;
     sequences_ = 0;
+    if (const char* wrong = check_place(frame)) return wrong;
+    return frame.header.is_control() ? check_control(frame) : check_records(frame);
+  }
+
+  const char* check_place(const Frame& frame) const noexcept {
+    const FrameHeader& header = frame.header;
     if (ended_) return "a frame after the segment's end";
     if (header.base_offset != state_.next_offset)
       return "the frame's base offset does not continue the frame before it";
@@ -83,8 +102,7 @@ class SegmentWalk {
     if (header.base_offset > offset_max.value ||
         frame.end_offset() - header.base_offset > offset_max.value - header.base_offset)
       return "the frame's offsets exceed the greatest offset";
-    if (header.is_control()) return check_control(frame);
-    return check_records(frame);
+    return nullptr;
   }
 
   const char* check_control(const Frame& frame) noexcept {
