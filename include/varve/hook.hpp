@@ -15,6 +15,8 @@ namespace varve::inline v0 {
 template <class Signature, auto Neutral>
 class Hook;
 
+// Not for new code: assign a callable to the hooks of Compaction, and do not name this type.
+//
 // Holds a copy of a callable, as std::function does, but an empty Hook can be constexpr. Calling an
 // empty Hook returns `Neutral`, the result that has no effect. Copying may throw what the callable's
 // copy throws. Calls are as thread-safe as the callable.

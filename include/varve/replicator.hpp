@@ -83,9 +83,9 @@ class ReplicaImage {
 VARVE_EXPORT Result<std::unique_ptr<ReplicaImage>> image_of_plain_log(
     const std::shared_ptr<StorageBackend>& storage);
 
-// The log of a replica, as its replicator sees it. Const members and commit() may be called from
-// any thread at any time, as may release() and save(), each by one at a time; the others by one
-// thread at a time.
+// The log of a replica, as its replicator sees it. Only varve implements it. Const members and
+// commit() may be called from any thread at any time, as may release() and save(), each by one at a
+// time; the others by one thread at a time.
 //
 // An error of append, sync, truncate, restart or save that is not Errc::no_space (which also stands
 // for a process without descriptors or memory) is for good: the log has failed and may not hold
@@ -147,102 +147,93 @@ class ReplicaLog {
   // Durably stores bytes of the replicator's own outside the log, for example entries that must be
   // appended after restart() even if the process crashes in between. Empty `bytes` delete them.
   // The write is not atomic and has no checksum. An error does not fail the log.
-  virtual Result<void> stage(Bytes /*bytes*/) { return {}; }
+  virtual Result<void> stage(Bytes bytes) = 0;
   // Returns what stage() stored last; empty if there is nothing.
-  virtual Result<std::vector<std::byte>> staged() const { return std::vector<std::byte>(); }
+  virtual Result<std::vector<std::byte>> staged() const = 0;
 
   // The index of the last entry that sync() has covered, also before the log was opened this time.
   // If end() is below it, durable entries were lost. truncate() lowers it to its argument, even if
   // that deletes nothing. After a power loss it may be lower than it was. Any thread.
-  virtual std::uint64_t synced_index() const noexcept { return 0; }
+  virtual std::uint64_t synced_index() const noexcept = 0;
 
   // Replaces a few bytes of the replicator's own without waiting for the disk; more than
   // notes_bytes_max are ignored. notes() returns them, also after the process was killed. After a
   // power loss it returns an earlier version, or nothing. Any thread.
   static constexpr std::size_t notes_bytes_max = 3072;
-  virtual void set_notes(Bytes /*notes*/) noexcept {}
-  virtual std::vector<std::byte> notes() const { return {}; }
+  virtual void set_notes(Bytes notes) noexcept = 0;
+  virtual std::vector<std::byte> notes() const = 0;
 
   // Returns the last offset at which a reader has met damage since the previous call. Any thread.
-  virtual std::optional<Offset> take_damaged_offset() noexcept { return std::nullopt; }
+  virtual std::optional<Offset> take_damaged_offset() noexcept = 0;
   // Returns a place at or shortly before `offset` from which to read().
-  virtual Result<ReplicaPoint> point_before(Offset /*offset*/) const { return start(); }
+  virtual Result<ReplicaPoint> point_before(Offset offset) const = 0;
 
   // The members below are for replicators that support compaction or checkpoints.
 
   // Whether compacted records come before start(). A replica that ends before start() then needs
   // an image; restart() would lose those records.
-  virtual bool is_compacted() const { return false; }
+  virtual bool is_compacted() const = 0;
 
   // Verifies about `bytes_max` bytes of the compacted records from `from` on. Returns where to
   // continue, or nullopt after the last. Errors: Errc::corrupt, or the system's.
-  virtual Result<std::optional<Offset>> verify_compacted(Offset /*from*/,
-                                                         std::size_t /*bytes_max*/) const {
-    return std::optional<Offset>();
-  }
+  virtual Result<std::optional<Offset>> verify_compacted(Offset from,
+                                                         std::size_t bytes_max) const = 0;
 
   // Returns an image of the log up to `end`, which is committed and stored here. Errors:
   // Errc::offset_out_of_range if release() or the checkpoint has passed `end`, Errc::corrupt, or
   // the system's.
-  virtual Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& /*end*/) const {
-    return no_images();
-  }
+  virtual Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& end) const = 0;
 
   // Verifies the next part of an image and stores it beside the log, whose compaction pauses until
   // the image is installed or discarded. A first part discards earlier ones, and so does an error
   // or a crash. Errors (Errc::corrupt, Errc::no_space, or the system's) leave the log unchanged.
-  virtual Result<void> receive_image(Bytes /*part*/) { return no_images(); }
+  virtual Result<void> receive_image(Bytes part) = 0;
 
   // The start offset of the received image, once it is complete. Installing the image deletes the
   // log's records below it. Do not call it concurrently with the other calls for that image.
-  virtual std::optional<Offset> received_image_start() const { return std::nullopt; }
+  virtual std::optional<Offset> received_image_start() const = 0;
 
   // Atomically and durably replaces all entries by the received image, which counts as committed.
   // The image's checkpoint replaces the log's. The start offset goes down only if the log's
   // checkpoint gives way to an earlier one, or to none. Errc::no_space and EBUSY (a snapshot is
   // running) change nothing, so the call can be repeated. Errc::invalid_argument: the image is
   // incomplete, or ends below committed(). Other errors are as for restart().
-  virtual Result<void> install_image() { return no_images(); }
+  virtual Result<void> install_image() = 0;
 
   // Deletes the parts that were received, if any.
-  virtual void discard_image() {}
+  virtual void discard_image() = 0;
 
   // The offset of the log's checkpoint, if it has one. The records below it are committed and
   // durable here. A replica that ends before start() then needs an image; restart() would leave it
   // without the application's state. Does not wait for the disk.
-  virtual std::optional<Offset> checkpoint_offset() const { return std::nullopt; }
+  virtual std::optional<Offset> checkpoint_offset() const = 0;
 
   // Verifies about `bytes_max` bytes of the checkpoint, continuing where the last call stopped or a
   // reader has met damage. Errors: Errc::corrupt, which an image repairs, or the system's.
-  virtual Result<void> verify_checkpoint(std::size_t /*bytes_max*/) const { return {}; }
+  virtual Result<void> verify_checkpoint(std::size_t bytes_max) const = 0;
 
   // Whether retention or truncate_prefix waits for release() to delete records. Any thread.
-  virtual bool awaits_release() const noexcept { return false; }
+  virtual bool awaits_release() const noexcept = 0;
 
   // Options::cipher, or null. The log owns it.
-  virtual const Cipher* configured_cipher() const noexcept { return nullptr; }
+  virtual const Cipher* configured_cipher() const noexcept = 0;
 
   // Fails with Errc::unsupported_format while this replica lacks the key of its newest data. It
   // still stores entries, but its Log refuses appends, so it should not lead. Does not block.
-  virtual Result<void> key_status() const { return {}; }
+  virtual Result<void> key_status() const = 0;
 
   // Replaces the positions that Log::readers() lists, and that hold back retention and
   // Options::delete_consumed. They are sorted by name. The log does not store them, so call it
   // after each opening, before release(). Any thread, one at a time. After the first release() it
   // does not wait for the disk.
-  virtual void set_positions(std::span<const ReplicaPosition> /*positions*/) {}
+  virtual void set_positions(std::span<const ReplicaPosition> positions) = 0;
 
   // The committed records that will be deleted once release() allows it. The range begins at the
   // log's start offset. Any thread; does not wait for the disk.
-  virtual OffsetRange expired() const noexcept { return {}; }
+  virtual OffsetRange expired() const noexcept = 0;
 
  protected:
   ~ReplicaLog() = default;
-
- private:
-  static Error no_images() {
-    return {std::make_error_code(std::errc::not_supported), "this ReplicaLog has no images"};
-  }
 };
 
 constexpr std::string_view to_text(Replication::Role role) noexcept {
@@ -381,6 +372,8 @@ class Replicator {
 
   // Makes the caller the name's user, and returns where it resumes, which is not above the local
   // high watermark. A new name begins at `start`. Earlier users can no longer commit.
+  // Not for new code on its own: also implement open_reader_at_start(), which the log calls for a
+  // reader without NamedReaderOptions::start.
   virtual Result<Offset> open_reader(std::string_view /*name*/, Offset /*start*/) {
     return unsupported("named readers");
   }

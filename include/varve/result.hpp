@@ -6,7 +6,6 @@
 #include <optional>
 #include <type_traits>
 #include <utility>
-#include <variant>  // released programs may rely on it
 
 #include "varve/detail/base/value_or_error.hpp"
 #include "varve/error.hpp"

@@ -58,27 +58,19 @@ struct Offset {
     return end.value - begin.value;
   }
 
-  // These are templates, so that a program's own operators for Offset take precedence.
-  //
   // Stops at offset 0, so `log.end_offset() - 10` is valid for a short log too.
-  template <class = void>
   friend constexpr Offset operator-(Offset offset, std::uint64_t count) {
     return {offset.value > count ? offset.value - count : 0};
   }
-  template <class = void>
   friend constexpr Offset& operator+=(Offset& offset, std::uint64_t count) {
     offset.value += count;
     return offset;
   }
-  template <class = void>
   friend constexpr Offset& operator++(Offset& offset) {
     ++offset.value;
     return offset;
   }
-  template <class = void>
-  friend constexpr Offset operator++(Offset& offset, int) {
-    return {offset.value++};
-  }
+  friend constexpr Offset operator++(Offset& offset, int) { return {offset.value++}; }
 };
 
 // One past the greatest offset that a record can have. Offsets fit a signed 64-bit integer, because
@@ -133,10 +125,9 @@ using Timestamp = std::chrono::sys_time<std::chrono::milliseconds>;
 
 }  // namespace varve::inline v0
 
-// A partial specialization, so that a program's own one for Offset takes precedence.
-template <std::same_as<varve::Offset> Key>
-struct std::hash<Key> {
-  std::size_t operator()(Key offset) const noexcept {
+template <>
+struct std::hash<varve::Offset> {
+  std::size_t operator()(varve::Offset offset) const noexcept {
     return static_cast<std::size_t>(offset.value);
   }
 };

@@ -1,4 +1,4 @@
-// Result and Offset as programs use them, also programs that were written for an earlier release.
+// Result and Offset as programs use them.
 #include <string>
 #include <type_traits>
 #include <unordered_set>
@@ -7,23 +7,6 @@
 #include "support/catch.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
-
-namespace earlier_program {
-namespace {
-
-varve::Offset operator-(varve::Offset offset, std::uint64_t count) {
-  return {offset.value - count};
-}
-varve::Offset& operator++(varve::Offset& offset) { return offset = offset + 2; }
-
-TEST_CASE("offset: a program's own operators take precedence", "[types]") {
-  varve::Offset offset{0};
-  CHECK((offset - 1).value == ~std::uint64_t{0});
-  CHECK((++offset).value == 2);
-}
-
-}  // namespace
-}  // namespace earlier_program
 
 namespace varve {
 namespace {
