@@ -112,7 +112,8 @@ varve_add_component(
 target_link_libraries(varve PUBLIC Threads::Threads PRIVATE ${CMAKE_DL_LIBS})
 target_include_directories(varve PRIVATE "${PROJECT_SOURCE_DIR}/src/core")
 varve_drop_unused_code(varve)
-foreach(folder IN ITEMS platform runtime storage append read maintenance admin log)
+foreach(folder IN ITEMS platform runtime storage append read maintenance admin log
+                        compaction keys journal async replica)
   add_subdirectory(src/core/${folder})
 endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")

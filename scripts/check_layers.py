@@ -16,13 +16,18 @@ ROOT = Path(__file__).resolve().parent.parent
 PUBLIC = "include/varve"
 DETAIL = "include/varve/detail"
 
-# The core from the bottom up. A folder may include the folders before it.
+# The features that attach to the plain log. Each has its headers in DETAIL and the rest in src/core.
+FEATURES = "compaction keys journal async replica".split()
+
+# The core from the bottom up. A folder may include the folders before it, so the plain log includes
+# no feature.
 CORE = [
     *(f"{DETAIL}/{name}"
       for name in ("base store index segment checkpoint manifest policy recovery state version "
-                   "journal append compaction").split()),
+                   "replay append").split()),
     *(f"src/core/{name}"
       for name in "platform runtime storage append read maintenance admin log".split()),
+    *(f"{place}/{name}" for name in FEATURES for place in (DETAIL, "src/core")),
 ]
 
 # Each module (src/NAME and include/varve/NAME) with the modules whose private headers it may use.
@@ -67,7 +72,8 @@ CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/topic/cleanup_policy.hpp"}
 
 # The only detail headers that public headers include.
-PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/base/value_or_error.hpp",
+PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",
+                      f"{DETAIL}/base/varint.hpp", f"{DETAIL}/base/value_or_error.hpp",
                       f"{DETAIL}/base/ceil_timestamp.hpp", f"{DETAIL}/store/record_cursor.hpp"}
 
 # The only third-party headers that installed headers include.
@@ -173,6 +179,8 @@ def may_include(path: str, target: str) -> bool:
         return own == "examples"
     if is_public(path) and not is_public(target):
         return target in PUBLIC_MAY_INCLUDE
+    if path.startswith(PUBLIC) and not target.startswith(PUBLIC):  # it would not be installed
+        return False
     own_rank, other_rank = folder_rank(path), folder_rank(target)
     if own == other and own_rank is not None and other_rank is not None:
         return other_rank <= own_rank

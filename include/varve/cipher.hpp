@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "varve/detail/base/attach.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
@@ -71,6 +72,10 @@ class Cipher {
   virtual std::optional<CipherKeyName> key_name_of(Bytes /*message*/) const noexcept {
     return std::nullopt;
   }
+
+ private:
+  friend struct detail::LogAccess;
+  detail::Attach attach_ = detail::attach_keys;
 };
 
 }  // namespace varve::inline v0

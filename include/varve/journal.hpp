@@ -55,7 +55,7 @@ struct JournalOptions {
 };
 
 namespace detail {
-class SharedFlush;
+class OpenJournal;
 }
 
 // When a log with Options::journal needs a sync, the new bytes of all such logs are copied into the
@@ -118,9 +118,9 @@ class VARVE_EXPORT Journal {
   friend class Log;
   struct Impl;
   explicit Journal(std::unique_ptr<Impl> impl) noexcept;
-  Result<detail::SharedFlush*> shared_flush() const;
 
   std::unique_ptr<Impl> impl_;
+  detail::OpenJournal* const for_logs_;  // that Impl
 };
 
 }  // namespace varve::inline v0

@@ -11,6 +11,7 @@
 #include "varve/batch_view.hpp"
 #include "varve/cipher.hpp"
 #include "varve/compression.hpp"
+#include "varve/detail/base/attach.hpp"
 #include "varve/environment.hpp"
 #include "varve/hook.hpp"
 #include "varve/logger.hpp"
@@ -133,6 +134,8 @@ struct Compaction {
   // Called before each pass, which then owns the result. Empty or null: a batch from Log::submit
   // that loses records is stored in the log's own encoding.
   Hook<std::shared_ptr<BatchCompactor>(), nullptr> batches{};
+
+  detail::Attach attach = detail::attach_compaction;  // no setting: leave it as it is
 };
 
 // How Log::compact goes about it.

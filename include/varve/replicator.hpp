@@ -18,6 +18,7 @@
 #include <system_error>
 #include <vector>
 
+#include "varve/detail/base/attach.hpp"
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/replication.hpp"
@@ -396,6 +397,9 @@ class Replicator {
   }
 
  private:
+  friend struct detail::LogAccess;
+  detail::Attach attach_ = detail::attach_replica;
+
   static Error unsupported(const char* member) {
     return {std::make_error_code(std::errc::not_supported),
             std::string("this Replicator does not implement ") + member};

@@ -5,7 +5,7 @@
 #include "cluster/test_cluster.hpp"
 #include "raft/node/recover.hpp"
 #include "stream/transactional_client.hpp"
-#include "varve/detail/journal/stored_journal.hpp"
+#include "varve/detail/replay/stored_journal.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/journal.hpp"
 #include "varve/log.hpp"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "fuzz/fuzz.hpp"
-#include "log/image_format.hpp"
+#include "replica/image_format.hpp"
 #include "support/storage_files.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/checkpoint/checkpoint_output.hpp"

@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "fuzz/crashed_journal.hpp"
-#include "varve/detail/journal/stored_journal.hpp"
+#include "varve/detail/replay/stored_journal.hpp"
 
 std::map<std::string, varve::fuzz::Buffer> varve::fuzz::seeds() {
   Buffer seed;

@@ -7,7 +7,7 @@
 
 #include "fuzz/crashed_journal.hpp"
 #include "support/storage_files.hpp"
-#include "varve/detail/journal/ring_files.hpp"
+#include "varve/detail/replay/ring_files.hpp"
 #include "varve/inspect.hpp"
 
 namespace varve {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "journal_machine.hpp"
-#include "varve/detail/journal/stored_journal.hpp"
+#include "varve/detail/replay/stored_journal.hpp"
 
 namespace varve::test::shared_journal {
 namespace {

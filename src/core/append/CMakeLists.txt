@@ -5,7 +5,6 @@ target_sources(
   appender_background.cpp
   appender_flush.cpp
   appender_pause.cpp
-  appender_replicated.cpp
   appender_roll.cpp
   appender_space.cpp
   file_watch.cpp

@@ -16,7 +16,7 @@ namespace varve::inline v0::detail {
 
 Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
                    const LogEnd& end, std::shared_ptr<SegmentWriter> active,
-                   std::shared_ptr<SharedFlush> journal)
+                   const std::shared_ptr<OpenJournal>& journal)
     : core_(std::move(core)),
       versions_(versions),
       encoder_(encoder),
@@ -30,7 +30,7 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),
-      flusher_(versions, *this, mutex_, end.next_position, std::move(journal)) {
+      flusher_(versions, *this, mutex_, end.next_position, journal) {
   versions.on_no_space([this] { free_unused_files(); });
 }
 

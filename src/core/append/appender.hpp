@@ -56,7 +56,7 @@ class Appender final : FlushSource {
   // `active`: the segment to go on with, after a clean close; null otherwise. The references outlive it.
   Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
            const LogEnd& end, std::shared_ptr<SegmentWriter> active,
-           std::shared_ptr<SharedFlush> journal);
+           const std::shared_ptr<OpenJournal>& journal);
   Appender(const Appender&) = delete;
   Appender& operator=(const Appender&) = delete;
   ~Appender() { versions_.on_no_space(nullptr); }

@@ -9,7 +9,7 @@ namespace varve::inline v0::detail {
 
 // Tells the background, once, when the active segment will soon want something.
 [[gnu::noinline]] void Appender::notice_work() noexcept {
-  if (JournalMember* const member = flusher_.member()) member->note_append();
+  if (SharedSync* const member = flusher_.member()) member->note_append();
   Tasks& tasks = core_->tasks;
   if (!tasks.has_threads()) return;
   // The background reserves space for the manifest as the segment grows, and then the next segment.

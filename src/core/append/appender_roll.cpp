@@ -98,4 +98,11 @@ Result<void> Appender::prepare_spare() {
   return allocator_.prepare(/*body_bytes=*/0, first_pages);
 }
 
+bool Appender::mark_end() {
+  const std::lock_guard lock(mutex_);
+  // A log that was closed has such a frame. If there is no room for one now, the next append opens
+  // it.
+  return !active_ || writing_ || as_closed_ || begin_writing().has_value();
+}
+
 }  // namespace varve::inline v0::detail

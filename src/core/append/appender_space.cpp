@@ -52,7 +52,7 @@ Result<void> Appender::reserve_append(std::uint64_t bytes) {
 
 // Plans for an append that stores up to `reach` in the active segment.
 void Appender::make_plan(std::uint64_t reach) noexcept {
-  const JournalMember* const member = flusher_.member();
+  const SharedSync* const member = flusher_.member();
   const bool journaled = member != nullptr && member->serves(unsynced_bytes());
   plan_ = policy_.plan(active_->base_position() + reach, journaled,
                        /*is_reused=*/reach <= active_->space().old().bytes);

@@ -9,13 +9,13 @@
 #include "admin/log_status.hpp"
 #include "admin/snapshot.hpp"
 #include "log/log_impl.hpp"
-#include "maintenance/cleaner.hpp"
 #include "read/pin_impl.hpp"
 #include "read/reader_impl.hpp"
 #include "read/subscription_impl.hpp"
+#include "read/watch.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
-#include "varve/detail/journal/replay.hpp"
+#include "varve/detail/replay/replay.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/write_ahead.hpp"
@@ -88,28 +88,6 @@ Result<Offset> Log::roll() {
   return impl_->report_failure(impl_->editor->sealer.roll_and_seal());
 }
 
-Result<CompactionReport> Log::compact(const CompactOptions& options) {
-  VARVE_TRY(impl_->check_open());
-  if (!options.dry_run) VARVE_TRY(impl_->check_writable());
-  if (impl_->core->replicated && !impl_->replica)
-    return Error(Errc::invalid_argument,
-                 "a replica can be compacted only by the process that replicates it");
-  if (impl_->replica && !impl_->core->options.replicator->supports_compaction())
-    return Error(Errc::invalid_argument,
-                 "the replicator of this log does not support compaction; use Options::retention");
-  if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
-  VARVE_TRY(impl_->await_queued());
-  const auto alive = impl_->in_use.lock();
-  Impl& impl = *impl_;  // a callback may destroy this Log
-  LogEditor& log = *impl.editor;
-  VARVE_TRY(impl.report_failure(log.sealer.seal_rolled()));
-  auto report = log.cleaner.compact(options);
-  // It may have found tombstones.
-  if (log.core.policies.compaction_or_defaults().expire_when_idle)
-    log.core.tasks.wake(Work::compact);
-  return impl.report_failure(std::move(report));
-}
-
 Result<Pin> Log::pin(Offset from) const {
   VARVE_TRY(impl_->begin_change(from));
   Pin kept(std::make_unique<Pin::Impl>(impl_->core, from.value));
@@ -168,19 +146,13 @@ Result<void> Log::tick() {
   log.core->segments.close_idle(std::numeric_limits<std::size_t>::max());
   if (!log.appender) return {};
   const auto alive = log.in_use.lock();  // a handler may destroy this Log
-  if (log.core->options.background == Background::manual) {
-    log.callbacks->run();
-  } else {
-    // A handler that closed the log here would wait for the task, and the task for this call.
-    log.write_queued();
-  }
+  (void)log.features.tick(Slot::async);
   if (log.core->closed.load()) return {};
   Deadline ignored;
   auto prepared = log.maintenance->prepare();
   auto done = log.maintenance->run(ignored);
   log.maintenance->free_space(ignored);
-  if (auto compacted = log.maintenance->compact_when_due(ignored, Pace::free); done)
-    done = std::move(compacted);
+  if (auto compacted = log.features.tick(Slot::compaction); done) done = std::move(compacted);
   return log.report_failure(prepared ? std::move(done) : std::move(prepared));
 }
 
@@ -192,7 +164,11 @@ void Log::close_idle_files() noexcept {
 
 Reader Log::reader(Offset from, ReadOptions options) const {
   impl_->show_queued();
-  return Reader(std::make_unique<Reader::Impl>(impl_->core, from, options));
+  return impl_->reader(from, options);
+}
+
+Reader Log::Impl::reader(Offset from, const ReadOptions& options) const {
+  return Reader(std::make_unique<Reader::Impl>(core, from, options));
 }
 
 Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
@@ -235,6 +211,17 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   subscription->restore_with(std::move(restore));
   VARVE_TRY(subscription->start());
   return Subscription(std::move(subscription));
+}
+
+Result<Watch> Log::watch(Offset offset, WatchHandler ready, Visible visible) const {
+  VARVE_TRY(impl_->check_open());
+  return start_watch(impl_->core, {offset.value, visible, std::nullopt, std::move(ready)});
+}
+
+Result<Watch> Log::watch_room(WatchHandler ready) const {
+  VARVE_TRY(impl_->check_writable());
+  impl_->watch_disk();
+  return start_watch(impl_->core, {.ready = std::move(ready), .for_room = true});
 }
 
 // ---- looking at it -----------------------------------------------------------------------------

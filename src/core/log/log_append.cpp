@@ -1,16 +1,10 @@
 // Log::append: encodes records and passes them to the Appender, or to the Replicator.
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
-#include <optional>
 #include <utility>
 
 #include "log/log_impl.hpp"
 #include "varve/detail/append/conditions.hpp"
-#include "varve/detail/base/clock.hpp"
-#include "varve/detail/base/thread_buffer.hpp"
-#include "varve/detail/policy/clock_skew.hpp"
 
 namespace varve::inline v0 {
 
@@ -21,21 +15,6 @@ Result<Offset> first_offset_of(const Result<OffsetRange>& range) {
   if (!range) [[unlikely]]
     return range.error();
   return range->begin;
-}
-
-Result<OffsetRange> await_append_if(Replicator& replicator, const ReplicaEntry& entry,
-                                    const AppendOptions& options) {
-  std::mutex mutex;
-  std::condition_variable finished;
-  std::optional<Result<OffsetRange>> result;
-  replicator.append_if(entry, options, [&](const Result<OffsetRange>& range) {
-    const std::lock_guard lock(mutex);
-    if (!guarded([&] { result = range; })) result = Error(range.error().code());
-    finished.notify_one();
-  });
-  std::unique_lock lock(mutex);
-  finished.wait(lock, [&] { return result.has_value(); });
-  return *std::move(result);
 }
 
 std::uint64_t measured_bytes(std::span<const Record> records) {
@@ -75,7 +54,7 @@ Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
                                           const AppendOptions& options, bool held) {
   return encoder->with_measured(
       records, core->policies.compacts(), [&](const MeasuredBatch& batch) {
-        return replica ? replicate(batch, options) : appender->append(batch, options, held);
+        return replica ? replica->append(batch, options) : appender->append(batch, options, held);
       });
 }
 
@@ -90,56 +69,10 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records, const App
   return range;
 }
 
-Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
-                                             const AppendOptions& options) {
-  VARVE_TRY(appender->check_open());  // the replicator may have another log by now
-  // Another leader's clock, or this one's before it was set back, may have been ahead.
-  const std::int64_t time_ms = default_timestamp(
-      appender->end().append_time_ms, now_ms(core->options.environment.get(), Precision::exact));
-  return encoder->encode_entry(packer, batch, encoder->compression_of(options), time_ms);
-}
-
-// The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
-Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
-  if (core->room.is_log_full())
-    VARVE_TRY(await_room(batch.records, deadline_after(options.room_timeout)));
-  const auto called = std::chrono::steady_clock::now();
-  ThreadBuffer<BatchPacker> packer;
-  VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
-  Replicator& replicator = *core->options.replicator;
-  auto range = is_conditional(options)
-                   ? await_append_if(replicator, entry, options)
-                   : replicator.append(entry, options.ack.value_or(Ack::quorum));
-  if (range && options.ack != Ack::os)
-    core->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
-  return range;
-}
-
-// Like replicate(), but waits neither for room nor for the result.
-Result<void> Log::Impl::propose(std::span<const Record> records, const AppendOptions& options,
-                                SubmitHandler done) {
-  if (refuses(records)) {
-    note_full();
-    return core->room.refusal();
-  }
-  VARVE_TRY(encoder->with_measured(
-      records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
-        ThreadBuffer<BatchPacker> packer;
-        VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
-        Replicator& replicator = *core->options.replicator;
-        if (is_conditional(options))
-          replicator.append_if(entry, options, done);
-        else
-          replicator.append_async(entry, options.ack.value_or(Ack::quorum), std::move(done));
-        return OffsetRange{};
-      }));
-  return {};
-}
-
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
-      !log.callbacks->queue().has_unfinished() && log.here() && !is_conditional(options) &&
+      log.queued.load(std::memory_order_acquire) == 0 && log.here() && !is_conditional(options) &&
       (record.key || !log.core->policies.compacts())) {
     Offset offset;
     const auto joined = log.appender->try_join(record, offset);

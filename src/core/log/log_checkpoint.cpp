@@ -111,26 +111,6 @@ Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, c
   return in_log(*core->storage, stored.error());
 }
 
-// A checkpoint that the application stores meanwhile has the current key, and stays.
-Result<void> Log::Impl::reencrypt_checkpoint() const {
-  const auto old = core->checkpoint.get();
-  VARVE_TRY_ASSIGN(auto state, read_checkpoint(core));
-  if (!old || !state) return {};
-  const auto copy = [&](CheckpointWriter& writer) -> Result<void> {
-    for (;;) {
-      VARVE_TRY_ASSIGN(const Bytes piece, state->next());
-      if (piece.empty()) return {};
-      VARVE_TRY(writer.write(piece));
-    }
-  };
-  bool superseded = false;
-  const auto stored = write_checkpoint(*old, core->options.cipher.get(), copy, [&] {
-    superseded = core->checkpoint.get() != old;
-    return superseded ? Result<void>(Errc::invalid_argument) : Result<void>();
-  });
-  return stored || superseded ? Result<void>() : stored.error();
-}
-
 Result<CheckpointInfo> Log::checkpoint(Offset offset, Bytes state,
                                        const CheckpointOptions& options) {
   return checkpoint(

@@ -1,4 +1,4 @@
-// Log::Impl: the parts of an open log.
+// Log::Impl: the parts of a plain log, and what it asks of the features that attach to it.
 #pragma once
 
 #include <atomic>
@@ -12,8 +12,6 @@
 
 #include "append/appender.hpp"
 #include "append/write_out.hpp"
-#include "log/callback_appends.hpp"
-#include "log/replica_writer.hpp"
 #include "maintenance/maintenance.hpp"
 #include "maintenance/value_file.hpp"
 #include "read/follower.hpp"
@@ -25,12 +23,43 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
-#include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/log.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
+
+// The feature in Slot::async.
+class AppendQueue : public Feature {
+ public:
+  // Appends the queued records, or passes them to the replicator.
+  virtual void write() noexcept = 0;
+  virtual bool handles_here() const noexcept = 0;  // whether the caller is one of their handlers
+};
+
+// The feature in Slot::replica: the calls that a replicated log leaves to its Replicator.
+class AppendRoute : public Feature {
+ public:
+  // Once the parts of the log exist, and before its tasks start.
+  virtual Result<ReplicaLog*> open() = 0;
+
+  virtual Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options) = 0;
+  // These two do not wait. If they succeed, `done` is called exactly once.
+  virtual Result<void> propose(std::span<const Record> records, const AppendOptions& options,
+                               SubmitHandler done) = 0;
+  virtual Result<void> submit(std::span<const FrameBody> frames, Offset expected_end,
+                              SubmitHandler done) = 0;
+  // Waits for earlier calls of those two, unless the records below `needed` are visible.
+  virtual Result<void> await(Offset needed, Visible visible, const Deadline& deadline) = 0;
+
+  virtual Result<void> truncate_prefix(Offset new_start) = 0;
+  virtual Result<OpenedPosition> open_position(std::string_view name,
+                                               const NamedReaderOptions& options) = 0;
+  virtual PinList positions() const = 0;
+};
+
+}  // namespace detail
 
 struct Log::Impl {
   std::shared_ptr<detail::LogCore> core{};
@@ -39,14 +68,14 @@ struct Log::Impl {
 
   // Open for writing.
   std::optional<detail::VersionSet> versions{};
-  std::shared_ptr<detail::KeyGuard> keys{};  // null without a cipher
   std::optional<detail::BatchEncoder> encoder{};
   std::unique_ptr<detail::Appender> appender{};
   std::unique_ptr<detail::LogEditor> editor{};
   std::unique_ptr<detail::Maintenance> maintenance{};
-  std::unique_ptr<detail::ReplicaWriter> replica{};  // null: the log is on its own
   std::optional<detail::WriteOut> write_out{};
-  std::optional<detail::CallbackAppends> callbacks{};
+  std::atomic<std::size_t> queued{0};  // calls of append_async without a result
+  detail::Features features{};
+  detail::AppendRoute* replica = nullptr;  // among them; null: the log is on its own
   // Held by submit() and by changes of the policies, which start tasks. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
@@ -103,9 +132,7 @@ struct Log::Impl {
   }
 
   // Whether the calling thread is at work for the log, and called the host back.
-  bool in_callback() const noexcept {
-    return core->tasks.runs_here() || editor->cleaner.runs_here() || callbacks->queue().runs_here();
-  }
+  bool in_callback() const noexcept { return core->tasks.runs_here() || features.runs_here(); }
 
   // Whether this is the process that opened the log.
   bool here() const noexcept { return process == detail::process_generation(); }
@@ -122,13 +149,18 @@ struct Log::Impl {
     return appender ? Result<void>() : Errc::read_only;
   }
 
+  // Null until the first asynchronous call.
+  detail::AppendQueue* queue() const noexcept {
+    return static_cast<detail::AppendQueue*>(features.find(detail::Slot::async));
+  }
+
   static constexpr Offset all_records{~std::uint64_t{0}};
 
   // These three make a call act after the appends that the log has accepted. This one writes the
   // queued appends, or passes them to the replicator.
   void write_queued() noexcept {
-    if (callbacks && callbacks->queue().has_unfinished() && here()) [[unlikely]]
-      callbacks->write();
+    if (queued.load(std::memory_order_acquire) != 0 && here()) [[unlikely]]
+      queue()->write();
   }
   // For calls that only look. A replica shows how far replication has got, and does not wait.
   void show_queued() noexcept {
@@ -138,8 +170,7 @@ struct Log::Impl {
   Result<void> await_queued(Offset needed = all_records, Visible visible = Visible::appended,
                             const detail::Deadline& deadline = {}) {
     write_queued();
-    return replica && here() ? callbacks->await_replicator(needed, visible, deadline)
-                             : Result<void>();
+    return replica && here() ? replica->await(needed, visible, deadline) : Result<void>();
   }
   // The start of each call that changes the log.
   Result<void> begin_change(Offset needed = all_records, Visible visible = Visible::appended) {
@@ -169,11 +200,6 @@ struct Log::Impl {
                              bool held = false);
   Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options,
                                  bool held);
-  Result<OffsetRange> replicate(const detail::MeasuredBatch& batch, const AppendOptions& options);
-  Result<void> propose(std::span<const Record> records, const AppendOptions& options,
-                       SubmitHandler done);
-  Result<ReplicaEntry> encode_entry(detail::BatchPacker& packer, const detail::MeasuredBatch& batch,
-                                    const AppendOptions& options);
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
                                     const AppendOptions& options, bool held = false);
 
@@ -198,30 +224,22 @@ struct Log::Impl {
 
   void note_refused(const Error& error, std::uint64_t bytes = 0);
   void note_full();
-  Result<void> submit(std::span<const detail::FrameBody> frames, Offset expected_end, Ack ack,
-                      SubmitHandler& done);
 
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
                                             Options options);
   Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options,
-                           std::shared_ptr<detail::SharedFlush> journal);
+                           const std::shared_ptr<detail::OpenJournal>& journal);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,
-                           const detail::JournalStore* journal);
+                           const detail::OpenJournal* journal);
   Result<void> start_tasks();
-  Result<void> start_compactor();
-  void open_callbacks();
   void add_close_idle();
-  Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
-  Result<void> try_keys(bool unrelated) const;
-  Result<void> check_retirable(std::uint32_t key_id) const;
-  Result<void> reencrypt_checkpoint() const;
+  Reader reader(Offset from, const ReadOptions& options) const;
   // Of a writer; see log_values.cpp.
   Result<void> renew_values();
   Result<void> import_values(detail::PackedValues packed);
   Result<detail::CheckpointMeta> write_checkpoint(const detail::CheckpointMeta& like,
                                                   const Cipher* cipher, const SaveHandler& save,
                                                   const detail::PrefixTrimmer::Check& check) const;
-  Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;
   static void destroy(std::unique_ptr<Impl>& impl) noexcept;
@@ -233,18 +251,20 @@ struct Log::Impl {
   Result<detail::OpenedPosition> open_local_position(std::string_view name,
                                                      const NamedReaderOptions& options);
   Result<void> remove_local_position(std::string_view name);
-
-  // The same for a replica, also a read-only one; see log_replica_readers.cpp.
-  Result<void> start_replica_positions();  // of a writer, before its background and replicator
-  Result<detail::OpenedPosition> open_replica_position(std::string_view name,
-                                                       const NamedReaderOptions& options);
-  Result<void> remove_replica_position(std::string_view name);
-  Result<detail::PinList> list_replica_positions() const;
 };
 
-// For the free functions that act on a Log.
-struct detail::LogAccess {
-  static Log::Impl& impl(const Log& log) noexcept { return *log.impl_; }
+namespace detail {
+// For the features, and for the free functions that act on a Log.
+struct LogAccess {
+  using Impl = Log::Impl;
+  static Impl& impl(const Log& log) noexcept { return *log.impl_; }
+
+  // Attaches the feature that a Cipher or a Replicator selects.
+  Result<void> attach(const auto& selector) const { return selector.attach_(*this); }
+
+  Impl& log;
 };
+using LogImpl = LogAccess::Impl;
+}  // namespace detail
 
 }  // namespace varve::inline v0

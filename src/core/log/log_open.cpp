@@ -1,5 +1,4 @@
 // How a log is opened, worked for, and closed.
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -12,16 +11,15 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
-#include "varve/detail/journal/lease_release.hpp"
-#include "varve/detail/journal/replayed_view.hpp"
-#include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/readers_file.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/journal.hpp"
 
 namespace varve::inline v0 {
 
@@ -32,13 +30,14 @@ namespace {
 Error bad_option(std::string what) { return {Errc::invalid_argument, std::move(what)}; }
 
 Result<void> check_times(const Options& options) {
-  const Compaction compaction = options.compaction.value_or(Compaction());
+  const auto& compaction = options.compaction;
+  constexpr std::chrono::milliseconds unset{0};
   const std::pair<const char*, std::chrono::milliseconds> times[] = {
       {"segment_age", options.segment_age},
       {"retention.age", options.retention.age},
-      {"compaction.min_lag", compaction.min_lag},
-      {"compaction.max_lag", compaction.max_lag},
-      {"compaction.delete_retention", compaction.delete_retention},
+      {"compaction.min_lag", compaction ? compaction->min_lag : unset},
+      {"compaction.max_lag", compaction ? compaction->max_lag : unset},
+      {"compaction.delete_retention", compaction ? compaction->delete_retention : unset},
       {"open_timeout", options.open_timeout},
       {"sync.every", options.sync.every}};
   for (const auto& [name, time] : times)
@@ -119,17 +118,11 @@ void await_creation(Options& options, const Locate& locate) {
   }
 }
 
-// `journal` may be null. It drops the leases that the recovered log no longer has.
-Result<Recovered> replay_and_recover(StorageBackend& storage, StorageLock& lock,
-                                     const Options& options, JournalStore* journal) {
-  VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(storage, journal));
-  if (journal != nullptr) VARVE_TRY(sync_before_release(*journal, storage, lease));
-  const bool may_resume = journal != nullptr && journal->may_resume(lease, storage);
-  VARVE_TRY_ASSIGN(Recovered recovered,
-                   recover_for_writing(storage, options, may_resume ? lease : 0));
-  lock.mark_recovered();
-  if (journal != nullptr && recovered.manifest.journal.lease == 0)
-    release_leases_of(*journal, storage, lease, MovedLease::release);
+Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
+                                const Options& options) {
+  VARVE_TRY(replay_journal(storage, nullptr));
+  auto recovered = recover_for_writing(storage, options, 0);
+  if (recovered) lock.mark_recovered();
   return recovered;
 }
 
@@ -177,23 +170,21 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
   // Taken out of the options, which a Reader may keep long after the log is closed.
-  std::shared_ptr<SharedFlush> journal;
-  if (const auto owner = std::exchange(options.journal, nullptr)) {
-    VARVE_TRY_ASSIGN(SharedFlush* const shared, owner->shared_flush());
-    journal = {owner, shared};
-  }
+  std::shared_ptr<OpenJournal> journal;
+  if (const auto owner = std::exchange(options.journal, nullptr))
+    journal = {owner, owner->for_logs_};
+  if (journal) VARVE_TRY(journal->check_process());
   if (options.access == Access::read_only)
-    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options),
-                                journal ? &journal->store() : nullptr));
+    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options), journal.get()));
   else
-    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), std::move(journal)));
+    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), journal));
   impl->report.took = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::steady_clock::now() - begin);
   return impl;
 }
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
-                                    std::shared_ptr<SharedFlush> journal) {
+                                    const std::shared_ptr<OpenJournal>& journal) {
   VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
   auto locked = storage->lock();
   if (!locked && locked.error() == Errc::locked && await_disposals()) locked = storage->lock();
@@ -201,10 +192,9 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !storage->stat(manifest_name))
     VARVE_TRY(create_readers_file(*storage));
-  VARVE_TRY_ASSIGN(Recovered recovered, replay_and_recover(*storage, *lock, options,
-                                                           journal ? &journal->store() : nullptr));
+  VARVE_TRY_ASSIGN(Recovered recovered, journal ? journal->recover(*storage, *lock, options)
+                                                : recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
-  VARVE_TRY(guard_cipher(storage, options));
   core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
 
   std::shared_ptr<SegmentWriter> active;
@@ -217,7 +207,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->current.publish(nullptr, new_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
                         {recovered.end.next_offset, recovered.durable_offset});
   core->cleaned.store(recovered.manifest.cleaned_offset);
-  if (keys) VARVE_TRY(keys->verify());
+  if (core->options.cipher) VARVE_TRY(LogAccess{*this}.attach(*core->options.cipher));
 
   versions.emplace(*core);
   const bool was_encrypted = recovered.manifest.encrypted;
@@ -228,52 +218,35 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // Salvage cannot tell an application's own codec with that id from encryption.
   const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
   encoder.emplace(core->options,
-                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec,
-                  core->options.replicator ? keys.get() : nullptr);
-  std::shared_ptr<ReplicaState> state;
-  if (core->options.replicator) {  // before the appender reads the manifest's flags
-    VARVE_TRY_ASSIGN(state, open_replica_state());
-    versions->on_stored([state](const ManifestFacts& now) { state->note_manifest(now); });
-  }
+                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
+  if (core->options.replicator)  // before the appender reads the manifest's flags
+    VARVE_TRY(LogAccess{*this}.attach(*core->options.replicator));
   appender = std::make_unique<Appender>(core, *versions, *encoder, recovered.end, std::move(active),
-                                        std::move(journal));
+                                        journal);
   editor = std::make_unique<LogEditor>(*versions, *appender);
-  maintenance = std::make_unique<Maintenance>(*editor);
+  maintenance = std::make_unique<Maintenance>(*editor, features);
   VARVE_TRY(editor->pins.recover());
   // The log must open on a full disk too, and damaged values are reported to those who use them.
-  if (recovered.has_value_file && (keys || !recovered.manifest.has_values) && !renew_values())
+  if (recovered.has_value_file && (core->options.cipher || !recovered.manifest.has_values) &&
+      !renew_values())
     VARVE_TRY(appender->check_open());
   if (core->options.log_bytes_max != 0 ||
       recovered.end.next_position >= VersionSet::spare_from_bytes)
     versions->reserve_space();
   (void)core->checkpoint_reserve.renew();  // the log must open on a full disk too
   maintenance->warn_of_clock_skew();
-  if (core->options.replicator) {
-    core->replicated = true;
-    replica = std::make_unique<ReplicaWriter>(core, *encoder, keys.get(), *editor, *maintenance,
-                                              std::move(state));
-    if (!recovered.was_idle) appender->mark_end();
-    VARVE_TRY(start_replica_positions());
-  }
+  VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
+  if (replica && !recovered.was_idle) appender->mark_end();
   appender->file_watch().start(*lock);
   VARVE_TRY(start_tasks());
-  open_callbacks();
-  return replica ? core->options.replicator->start(*replica) : Result<void>();
-}
-
-// That of a log that becomes replicated, which is empty, is made before the manifest says so.
-Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
-  if (core->current.facts()->replicated) return ReplicaState::open(*core->storage);
-  const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage, page_bytes));
-  VARVE_TRY(versions->commit(FactsEdit{.replicated = true}));
-  return state;
+  return replica ? core->options.replicator->start(*entries) : Result<void>();
 }
 
 Result<void> Log::Impl::start_tasks() {
   Tasks& tasks = core->tasks;
-  if (!tasks.has_threads()) return {};
   tasks.keep_alive(in_use);
+  if (core->options.compaction) VARVE_TRY(core->options.compaction->attach({*this}));
+  if (!tasks.has_threads()) return {};
   add_close_idle();
   // What matters of their errors is told to the observer and to appends.
   VARVE_TRY(tasks.start(Work::prepare, [this](Deadline& next) {
@@ -287,33 +260,12 @@ Result<void> Log::Impl::start_tasks() {
       tasks.start(Work::free_space, [this](Deadline& next) { maintenance->free_space(next); }));
   if (core->options.journal || core->options.reserve_bytes != 0)
     write_out.emplace(*core, *appender);
-  if (core->options.compaction) VARVE_TRY(start_compactor());
+  tasks.wake(Work::compact);
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||
-      roll_age(core->options).count() != 0 || editor->files.pending() != 0 ||
+      core->policies.roll_age().count() != 0 || editor->files.pending() != 0 ||
       editor->trimmer.has_spent() || editor->trimmer.has_deferred())
     tasks.wake(Work::maintain);
-  return {};
-}
-
-void Log::Impl::open_callbacks() {
-  CallbackAppends::Writer writer;
-  writer.append = [this](std::span<const Record> records, AppendOptions options) {
-    const bool held = std::exchange(options.ack, Ack::os) != Ack::os;
-    return append(records, options, held);
-  };
-  writer.propose = [this](std::span<const Record> records, const AppendOptions& options,
-                          SubmitHandler done) {
-    return propose(records, options, std::move(done));
-  };
-  callbacks.emplace(*core, appender->flusher(), std::move(writer), in_use);
-}
-
-Result<void> Log::Impl::start_compactor() {
-  VARVE_TRY(core->tasks.start(Work::compact, [this](Deadline& next) {
-    (void)report_failure(maintenance->compact_when_due(next, Pace::limited));
-  }));
-  core->tasks.wake(Work::compact);
   return {};
 }
 
@@ -340,7 +292,7 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   VARVE_TRY(check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
-  if (changed.compaction) VARVE_TRY(impl_->start_compactor());
+  if (changed.compaction) VARVE_TRY(changed.compaction->attach({*impl_}));
   impl_->core->policies.set_compaction(std::move(changed.compaction));
   impl_->core->tasks.wake(Work::maintain);
   impl_->core->tasks.wake(Work::compact);
@@ -348,7 +300,7 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
 }
 
 Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options,
-                                    const JournalStore* journal) {
+                                    const OpenJournal* journal) {
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage, journal));
   storage = view.storage;
   journal_damage = view.damage;
@@ -398,23 +350,24 @@ void Log::Impl::end() noexcept {
 }
 
 Result<void> Log::Impl::close_writer() {
-  callbacks->close();
+  features.close(CloseStep::refuse);
+  features.close(CloseStep::drain);
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   { const std::lock_guard in_progress(values_mutex); }
   closed_within = in_callback();
   write_out.reset();
   core->tasks.stop_before(Work::complete);
-  core->segments.close();          // Readers and Pins may keep the cache
-  callbacks->run();                // submit() was accepted until the appender closed
+  core->segments.close();  // Readers and Pins may keep the cache
+  features.close(CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
   appender->free_unused_files();
-  if (JournalMember* const member = appender->flusher().member()) member->close();
+  if (SharedSync* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
-  if (!closed_within || callbacks->queue().handles_here()) lock.reset();
+  if (!closed_within || (queue() != nullptr && queue()->handles_here())) lock.reset();
   return report_failure(std::move(closed));
 }
 

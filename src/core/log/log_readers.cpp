@@ -16,6 +16,18 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
+namespace {
+
+Result<void> check_has_positions(const LogImpl& log) {
+  VARVE_TRY(log.check_open());
+  if (log.replica != nullptr || !log.core->replicated) return {};
+  return Error(Errc::read_only,
+               "the named readers of a replicated log need its replicator; use them in the process "
+               "that runs the replica");
+}
+
+}  // namespace
+
 Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
                                                       const NamedReaderOptions& options) {
   VARVE_TRY(editor ? report_failure(editor->pins.allow_readers())
@@ -49,11 +61,11 @@ Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions&
     auto named = std::make_unique<ReaderName>();
     VARVE_TRY_ASSIGN(named->lock, log.core->storage->lock_reader(name));
     if (log.follower) VARVE_TRY(log.follower->refresh_structure());
+    VARVE_TRY(check_has_positions(log));
     // Before the position is read, so that the Reader notices every later truncation.
     Reader opened = reader({}, {.visible = options.visible});
-    VARVE_TRY_ASSIGN(OpenedPosition found, log.core->replicated
-                                               ? log.open_replica_position(name, options)
-                                               : log.open_local_position(name, options));
+    VARVE_TRY_ASSIGN(OpenedPosition found, log.replica ? log.replica->open_position(name, options)
+                                                       : log.open_local_position(name, options));
     named->position = std::move(found.position);
     opened.impl_->name_ = std::move(named);
     opened.impl_->cursor_.move_to(found.offset.value);
@@ -69,16 +81,17 @@ Result<void> Log::remove_reader(std::string_view name) {
     VARVE_TRY(log.check_open());
     VARVE_TRY(check_pin_arguments(name, {}));
     VARVE_TRY_ASSIGN(const auto unused, log.core->storage->lock_reader(name));
-    return log.core->replicated ? log.remove_replica_position(name)
-                                : log.remove_local_position(name);
+    VARVE_TRY(check_has_positions(log));
+    return log.replica ? log.core->options.replicator->remove_reader(name)
+                       : log.remove_local_position(name);
   };
   auto removed = remove(*impl_);
   return removed ? removed : in_log(*impl_->core->storage, removed.error());
 }
 
 Result<std::vector<NamedPin>> Log::readers() const {
-  VARVE_TRY(impl_->check_open());
-  return impl_->core->replicated ? impl_->list_replica_positions() : impl_->list_pins({});
+  VARVE_TRY(check_has_positions(*impl_));
+  return impl_->replica ? impl_->replica->positions() : impl_->list_pins({});
 }
 
 }  // namespace varve::inline v0

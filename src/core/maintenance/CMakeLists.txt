@@ -1,9 +1,6 @@
 # Background maintenance: sealing, retention and compaction.
 target_sources(
   varve PRIVATE
-  cleaner.cpp
-  key_map.cpp
-  key_spill.cpp
   local_position.cpp
   log_editor.cpp
   maintenance.cpp

@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "append/appender.hpp"
-#include "maintenance/cleaner.hpp"
 #include "maintenance/named_pins.hpp"
 #include "maintenance/prefix_trimmer.hpp"
 #include "maintenance/sealer.hpp"
@@ -45,7 +44,6 @@ struct LogEditor {
   NamedPins pins{versions, appender.flusher()};
   Sealer sealer{versions, appender};
   PrefixTrimmer trimmer{versions, appender, sealer, files, pins, ages};
-  Cleaner cleaner{versions, appender, pins, ages};
 
  private:
   Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,

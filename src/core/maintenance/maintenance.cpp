@@ -168,17 +168,6 @@ void Maintenance::look_for_disk_space(Deadline& next) {
     be_called_in(next, Room::poll_interval);
 }
 
-Result<void> Maintenance::compact_when_due(Deadline& next, Pace pace) {
-  VARVE_TRY(log_.cleaner.compact_when_due(next, pace));
-  if (!core_.room.is_log_full() || !core_.policies.compacts() || core_.closed.load()) return {};
-  // A full log still takes tombstones. They count once they are sealed, and wake nothing.
-  be_called_in(next, Room::poll_interval);
-  const Filling filling = appender_.filling();
-  if (!filling.segment || core_.cleaned.load() < filling.segment->base_offset()) return {};
-  VARVE_TRY(log_.sealer.roll_and_seal());
-  return log_.cleaner.compact_when_due(next, pace);
-}
-
 bool Maintenance::trim_now() {
   Deadline ignored;
   (void)log_.sealer.seal_rolled();
@@ -186,9 +175,10 @@ bool Maintenance::trim_now() {
   (void)log_.trimmer.continue_deferred(ignored);
   const bool has_dropped = log_.trimmer.drop_oldest().value_or(false);
   log_.files.remove_all();
+  Feature* const compaction = features_.find(Slot::compaction);
   if (core_.room.is_log_full() && core_.options.background == Background::manual &&
-      !core_.replicated && !log_.cleaner.runs_here())
-    (void)compact_when_due(ignored, Pace::free);
+      !core_.replicated && compaction != nullptr && !compaction->runs_here())
+    (void)compaction->tick();
   return has_dropped;
 }
 
@@ -228,9 +218,6 @@ void Maintenance::warn_of_clock_skew() {
     core_.events.write(events::clock_skew, age_at(log_ms, now));
 }
 
-void Maintenance::wait_for_others() {
-  log_.cleaner.wait();
-  const std::scoped_lock lock(preparing_, freeing_);
-}
+void Maintenance::wait_for_others() { const std::scoped_lock lock(preparing_, freeing_); }
 
 }  // namespace varve::inline v0::detail

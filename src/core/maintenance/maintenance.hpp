@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "maintenance/log_editor.hpp"
+#include "varve/detail/state/features.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
@@ -15,7 +16,8 @@ namespace varve::inline v0::detail {
 // Thread-safe. The caller holds no lock. `next` is lowered to when a function is due again.
 class Maintenance {
  public:
-  explicit Maintenance(LogEditor& log) : log_(log), core_(log.core), appender_(log.appender) {}
+  Maintenance(LogEditor& log, const Features& features)
+      : log_(log), features_(features), core_(log.core), appender_(log.appender) {}
 
   // Prepares what appends will need next: pages, and the next segment's file.
   Result<void> prepare();
@@ -31,9 +33,6 @@ class Maintenance {
   // Frees a step of the space that deleted records still take.
   void free_space(Deadline& next);
 
-  // Runs a compaction pass if one is due. With Pace::limited that may take very long.
-  Result<void> compact_when_due(Deadline& next, Pace pace);
-
   // For a full log: applies retention and deferred trims on the calling thread, so that no append
   // is refused only because the background is behind. Errors are left for run() to report. With
   // Background::manual it also compacts a log that is still full. Returns whether
@@ -46,7 +45,7 @@ class Maintenance {
   // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
   void warn_of_clock_skew();
 
-  // For a closed log: waits until no thread of the application compacts it or prepares its files.
+  // For a closed log: waits until no thread of the application works on its files.
   void wait_for_others();
 
  private:
@@ -62,6 +61,7 @@ class Maintenance {
   Result<void> report(std::string_view task, Result<void> result, std::atomic<bool>& failed);
 
   LogEditor& log_;
+  const Features& features_;
   LogCore& core_;
   Appender& appender_;
   std::mutex preparing_;

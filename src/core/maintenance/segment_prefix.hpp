@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
+#include "varve/detail/version/rewritten.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {

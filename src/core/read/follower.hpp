@@ -8,9 +8,9 @@
 #include <mutex>
 #include <optional>
 
-#include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/state/log_core.hpp"

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "support/catch.hpp"
-#include "varve/detail/append/shared_flush.hpp"
+#include "varve/detail/journal/shared_flush.hpp"
 #include "varve/memory_storage.hpp"
 
 namespace varve::detail {

@@ -5,16 +5,17 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "varve/detail/append/encoded_frames.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
-#include "varve/detail/state/key_guard.hpp"
 #include "varve/detail/store/batch_packer.hpp"
 #include "varve/options.hpp"
 #include "varve/replicator.hpp"
@@ -33,14 +34,10 @@ struct MeasuredBatch {
 // Thread-safe. The options must outlive it.
 class BatchEncoder {
  public:
-  // With `lacks_cipher` it refuses all records. A replica with a cipher passes its `keys`.
-  explicit BatchEncoder(const Options& options, bool lacks_cipher = false,
-                        const KeyGuard* keys = nullptr)
+  // With `lacks_cipher` it refuses all records.
+  explicit BatchEncoder(const Options& options, bool lacks_cipher = false)
       : options_(options),
-        keys_(keys),
-        cipher_(keys != nullptr && keys->configured().encrypts_new_data()
-                    ? &keys->proposal_cipher()
-                    : encrypting(options.cipher)),
+        cipher_(encrypting(options.cipher)),
         lacks_cipher_(lacks_cipher),
         is_plain_(!options.compression.codec && cipher_ == nullptr && !lacks_cipher),
         body_bytes_max_(greatest_body(options)),
@@ -63,8 +60,14 @@ class BatchEncoder {
     return use(MeasuredBatch{records, *sizes, bytes});
   }
 
+  // For a replica with a cipher, before its first append. `key_status` fails while it lacks keys.
+  void propose_with(const Cipher& cipher, std::function<Result<void>()> key_status) {
+    if (cipher_ != nullptr) cipher_ = &cipher;
+    key_status_ = std::move(key_status);
+  }
+
   Result<void> check_cipher() const {
-    if (keys_ != nullptr) return keys_->status();
+    if (key_status_) return key_status_();
     return lacks_cipher() ? missing_cipher("the log is") : Result<void>();
   }
   bool lacks_cipher() const noexcept { return lacks_cipher_.load(std::memory_order_relaxed); }
@@ -206,8 +209,8 @@ class BatchEncoder {
   }
 
   const Options& options_;
-  const KeyGuard* const keys_;
-  const Cipher* const cipher_;
+  std::function<Result<void>()> key_status_;
+  const Cipher* cipher_;
   std::atomic<bool> lacks_cipher_;
   const bool is_plain_;
   const std::uint32_t body_bytes_max_;

@@ -9,26 +9,45 @@
 #include <utility>
 
 #include "varve/detail/append/file_flusher.hpp"
-#include "varve/detail/append/journal_member.hpp"
+#include "varve/detail/replay/replay.hpp"
 
 namespace varve::inline v0::detail {
+
+// A log's side of its journal. Thread-safe.
+class SharedSync {
+ public:
+  virtual ~SharedSync() = default;
+
+  virtual void note_append() noexcept = 0;  // under the append mutex
+  // Under the append mutex: whether a sync of that much normally goes to the journal.
+  virtual bool serves(std::uint64_t bytes) const noexcept = 0;
+  // Returns true if all earlier appends are durable. Otherwise the log must sync its own files.
+  virtual bool flush(const Deadline& deadline, bool gathers) = 0;
+  // The last shared sync that observers have not been told of. They are called by the log's own
+  // callers, never by those of another log.
+  virtual std::optional<Synced> take_untold() noexcept = 0;
+  // For the leader, after a waiter had to sync that much in the log's own files.
+  virtual void note_file_sync(std::uint64_t bytes) noexcept = 0;
+  // Under the append mutex, for the leader: the files are synced, and the log's end may move.
+  virtual void forget_collected() noexcept = 0;
+  // For the leader, after a change that may have removed the lease from the manifest.
+  virtual void release_if_unlisted() noexcept = 0;
+  virtual void close() noexcept = 0;  // after the last change of the manifest
+};
 
 // Thread-safe. The caller must not hold the append mutex unless noted.
 class LogFlusher {
  public:
   // See FileFlusher. `journal` may be null.
   LogFlusher(VersionSet& versions, FlushSource& source, std::mutex& mutex, std::uint64_t position,
-             std::shared_ptr<SharedFlush> journal)
+             const std::shared_ptr<OpenJournal>& journal)
       : core_(versions.core), files_(versions, source, mutex, position) {
-    if (journal) {
-      member_ =
-          std::make_unique<JournalMember>(std::move(journal), versions, source, mutex, files_);
-    }
+    if (journal) member_ = journal->join(journal, versions, source, mutex, files_);
   }
 
   FileFlusher& files() noexcept { return files_; }
   const FileFlusher& files() const noexcept { return files_; }
-  JournalMember* member() const noexcept { return member_.get(); }  // null without a journal
+  SharedSync* member() const noexcept { return member_.get(); }  // null without a journal
 
   // Makes all earlier appends durable.
   Result<void> sync() {
@@ -114,7 +133,7 @@ class LogFlusher {
 
   LogCore& core_;
   FileFlusher files_;
-  std::unique_ptr<JournalMember> member_;
+  std::unique_ptr<SharedSync> member_;
 };
 
 }  // namespace varve::inline v0::detail

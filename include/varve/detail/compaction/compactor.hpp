@@ -26,6 +26,7 @@
 #include "varve/detail/state/segment_times.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/store.hpp"
+#include "varve/detail/version/rewritten.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
 #include "varve/result.hpp"
@@ -36,26 +37,6 @@ enum class Pace : std::uint8_t {
   free,
   limited,  // to Compaction::bytes_per_second
 };
-
-// A segment that was written to take the place of others. Its file is durable, under
-// compact_name().
-struct Rewritten {
-  SegmentMeta meta{};
-  std::vector<SegmentMeta> replaced{};
-  std::unique_ptr<GrowingIndex> index{};
-  std::uint64_t compared_offset = 0;  // records below it have superseded those that it lacks
-};
-
-// The header of a new compacted segment.
-inline SegmentHeader compacted_header(const LogCore& core, std::int64_t created_ms) {
-  Environment* const environment = core.options.environment.get();
-  SegmentHeader header;
-  header.log = core.log;
-  header.id = compacted_id | random_bits(environment);
-  header.salt = random_bits(environment);
-  header.created_ms = created_ms;
-  return header;
-}
 
 inline Error suspended_for_image() {
   return {std::make_error_code(std::errc::device_or_resource_busy),

@@ -8,7 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "varve/detail/journal/lease_search.hpp"
+#include "varve/detail/journal/journal_store.hpp"
+#include "varve/detail/replay/lease_search.hpp"
 
 namespace varve::inline v0::detail {
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "varve/detail/base/assert.hpp"
-#include "varve/detail/journal/ring_scan.hpp"
 #include "varve/detail/journal/round_buffer.hpp"
+#include "varve/detail/replay/ring_scan.hpp"
 
 namespace varve::inline v0::detail {
 

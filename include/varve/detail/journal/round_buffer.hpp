@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "varve/detail/base/direct_buffer.hpp"
-#include "varve/detail/journal/ring_format.hpp"
+#include "varve/detail/replay/ring_format.hpp"
 
 namespace varve::inline v0::detail {
 

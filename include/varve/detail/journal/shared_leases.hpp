@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "varve/detail/journal/lease_table.hpp"
+#include "varve/detail/replay/lease_table.hpp"
 
 namespace varve::inline v0::detail {
 

@@ -59,11 +59,8 @@ class Policies {
 
  private:
   void update_derived() noexcept {
-    Options ages;
-    ages.segment_age = segment_age_;
-    ages.retention = retention_;
-    if (compaction_) ages.compaction = Compaction{.max_lag = compaction_->max_lag};
-    roll_age_.store(detail::roll_age(ages));
+    const auto max_lag = compaction_ ? compaction_->max_lag : std::chrono::milliseconds(0);
+    roll_age_.store(detail::roll_age(segment_age_, retention_, max_lag));
     compacts_.store(compaction_ != nullptr);
   }
 

@@ -37,7 +37,9 @@ bool forgets(const Retention& retention) noexcept;
 
 // How long a segment takes records before it is sealed for its age, so that the log can forget
 // them; zero: for ever.
-std::chrono::milliseconds roll_age(const Options& options) noexcept;
+std::chrono::milliseconds roll_age(std::chrono::milliseconds segment_age,
+                                   const Retention& retention,
+                                   std::chrono::milliseconds max_lag) noexcept;
 
 // With Retention::by_timestamp: how long until an active segment of that `age` is sealed because all
 // its records have expired. It is not sealed while `sealed` segments precede it, because a backfill
@@ -81,11 +83,12 @@ inline bool forgets(const Retention& retention) noexcept {
   return retention.bytes != 0 || retention.age > retention.age.zero();
 }
 
-inline std::chrono::milliseconds roll_age(const Options& options) noexcept {
+inline std::chrono::milliseconds roll_age(std::chrono::milliseconds segment_age,
+                                          const Retention& retention,
+                                          std::chrono::milliseconds max_lag) noexcept {
   constexpr auto never = std::chrono::milliseconds::zero();
   std::chrono::milliseconds filling = never;
-  const auto lag = options.compaction ? options.compaction->max_lag : never;
-  for (const auto age : {options.segment_age, options.retention.age, lag})
+  for (const auto age : {segment_age, retention.age, max_lag})
     if (age > never && (filling == never || age < filling)) filling = age;
   return filling;
 }
