@@ -182,7 +182,8 @@ TEST_CASE("reader commit: unsynced ones open the file once, and notice every cha
           "[log][named_reader]") {
   const TempDir directory;
   const std::filesystem::path path = directory.path() / pin_file;
-  const auto storage = std::make_shared<FaultyStorage>(open_file_storage(directory.path()).value());
+  const auto storage =
+      std::make_shared<FaultyStorage>(open_file_storage(directory.path(), true).value());
   Log log = open_log(storage);
   for (int job = 0; job < 10; ++job) REQUIRE(append_text(log, "job"));
   Reader reader = log.open_reader("a/b", {.ack = Ack::os}).value();
