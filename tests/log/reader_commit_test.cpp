@@ -14,6 +14,7 @@
 #include "support/storage_files.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 
 namespace varve::test {
@@ -182,14 +183,22 @@ TEST_CASE("reader commit: unsynced ones open the file once, and notice every cha
           "[log][named_reader]") {
   const TempDir directory;
   const std::filesystem::path path = directory.path() / pin_file;
+  struct CountingStorage final : ForwardingStorage {
+    using ForwardingStorage::ForwardingStorage;
+    Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+      ++opens;
+      return ForwardingStorage::open(name, mode);
+    }
+    int opens = 0;
+  };
   const auto storage =
-      std::make_shared<FaultyStorage>(open_file_storage(directory.path(), true).value());
+      std::make_shared<CountingStorage>(open_file_storage(directory.path(), true).value());
   Log log = open_log(storage);
   for (int job = 0; job < 10; ++job) REQUIRE(append_text(log, "job"));
   Reader reader = log.open_reader("a/b", {.ack = Ack::os}).value();
-  const std::uint64_t opens = storage->calls(StorageOp::open);
+  storage->opens = 0;
   for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
-  CHECK(storage->calls(StorageOp::open) == opens + 1);
+  CHECK(storage->opens == 1);
   SECTION("a pin") { REQUIRE(open_log(directory.path(), read_only()).pin("a/b", {9})); }
   SECTION("its deletion") { std::filesystem::remove(path); }
   SECTION("its replacement by a copy") {
