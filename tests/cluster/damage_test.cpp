@@ -5,6 +5,7 @@
 #include "cluster/test_cluster.hpp"
 #include "raft/node/recover.hpp"
 #include "stream/transactional_client.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/journal.hpp"

@@ -1,4 +1,4 @@
-// MANIFEST: any bytes. What decodes means the same when encoded again, and can be stored and
+// MANIFEST, or a slot of MANIFEST.spare: any bytes. What decodes means the same when encoded again, and can be stored and
 // loaded.
 //
 // With the first byte odd the counts, the size and the check are made to fit, so that what the
@@ -12,6 +12,7 @@
 #include "fuzz/log_image.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/memory_storage.hpp"
 
@@ -72,6 +73,29 @@ void check(Bytes file) {
   must(store_manifest(*storage, *decoded).has_value(), "what decodes can be stored");
   const auto loaded = load_manifest(*storage);
   must(loaded.has_value() && *loaded && same(*decoded, **loaded), "what was stored can be loaded");
+
+  Manifest next = *decoded;
+  next.generation = next.generation % 1000 + 1;
+  must(commit_manifest(*storage, next).has_value(), "what decodes can be committed");
+  const auto committed = load_manifest(*storage);
+  must(committed.has_value() && *committed && same(next, **committed),
+       "what was committed can be loaded");
+}
+
+// The same bytes in one slot, beside a MANIFEST that is torn.
+void check_slot(Bytes file) {
+  Buffer spare(2 * whole_pages(file.size()));
+  const std::uint64_t slot = file.size() / 16 % 2;
+  for (std::size_t at = 0; at < file.size(); ++at) spare[slot_position(slot, at).value] = file[at];
+  const auto storage = make_memory_storage();
+  must(write_new_file(*storage, manifest_name, {}) &&
+           write_new_file(*storage, manifest_spare_name, spare),
+       "files can be written");
+  const auto decoded = decode_manifest(file);
+  const auto loaded = load_manifest(*storage);
+  must(!decoded || (loaded.has_value() && *loaded && same(*decoded, **loaded)),
+       "a slot is read as the manifest that it holds");
+  must(settle_manifest(*storage).has_value(), "any slots can be settled");
 }
 
 }  // namespace
@@ -99,5 +123,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (reseal) fuzz::reseal_manifest(file);
   file.shrink_to_fit();
   check(file);
+  check_slot(file);
   return 0;
 }

@@ -22,6 +22,7 @@
 #include "fuzz/guarded_storage.hpp"
 #include "fuzz/log_image.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/inspect.hpp"

@@ -7,6 +7,7 @@
 #include "support/compacted_replica.hpp"
 #include "support/log_files.hpp"
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 
 namespace varve {
 namespace {
@@ -28,7 +29,7 @@ Files make_checkpointed_log() {
   append_known(log, 12, Ack::disk);
   REQUIRE(log.checkpoint({8}, bytes(golden_state()), {.keep_from = Offset{5}}));
   REQUIRE(log.close());
-  Files files = copy_files(*storage);
+  Files files = with_plain_manifest(copy_files(*storage));
   files.erase("LOCK");
   return files;
 }

@@ -7,6 +7,7 @@
 
 #include "support/log_files.hpp"
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 
 namespace varve {
 namespace {
@@ -76,7 +77,7 @@ TEST_CASE("golden: write the files of a compacted replica", "[.regenerate_v2]") 
   make_golden_replica(replica);
   const Files image{{"PART", replica.image()->next(one_part_bytes).value()}};
   REQUIRE(replica.log->close());
-  Files log = copy_files(*replica.storage);
+  Files log = with_plain_manifest(copy_files(*replica.storage));
   log.erase("LOCK");
   for (const auto& [name, files] : {std::pair("replica", log), std::pair("image", image)}) {
     std::filesystem::remove_all(golden_v2(name));

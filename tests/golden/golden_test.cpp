@@ -18,6 +18,7 @@
 #include "support/log_files.hpp"
 #include "support/lone_replicator.hpp"
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/inspect.hpp"
@@ -125,7 +126,7 @@ Files make_closed() {
     REQUIRE(log.tick());
   }
   REQUIRE(log.close());
-  return copy_files(*storage);
+  return with_plain_manifest(copy_files(*storage));
 }
 
 Files make_crashed() {
@@ -134,7 +135,7 @@ Files make_crashed() {
   append_golden(log, crashed_durable, Ack::disk);
   REQUIRE(log.sync());
   append_golden(log, crashed_end, Ack::os);
-  Files files = copy_files(*storage);
+  Files files = with_plain_manifest(copy_files(*storage));
   auto& last = files.at(segment_names(files).back());
   const std::uint64_t end = frames_of(last).back().end.value;
   scribble(last, end + 20, end + 20 + rubbish_bytes, 7);
@@ -159,7 +160,7 @@ Files make_compacted() {
   }
   REQUIRE(log.tick());
   REQUIRE(log.close());
-  return copy_files(*storage);
+  return with_plain_manifest(copy_files(*storage));
 }
 
 // Has entries of the replicator's own, an end that was taken back, and records that were not agreed
@@ -189,7 +190,7 @@ Files make_replicated() {
   REQUIRE(replicator->log().save(bytes(replicated_state)));
   REQUIRE(log.tick());
   REQUIRE(log.close());
-  return copy_files(*storage);
+  return with_plain_manifest(copy_files(*storage));
 }
 
 Files read_golden(const char* name) {

@@ -12,6 +12,7 @@
 
 #include "support/log_files.hpp"
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 
@@ -45,7 +46,7 @@ std::map<std::string, test::Files> make_journaled_log() {
   for (const auto& [name, disk] : {std::pair("log", own), std::pair("journal", shared)}) {
     const auto medium = make_memory_storage();
     disk->copy_medium({.keep = disk == shared ? 1.0 : 0.0}, *medium).value();  // with its proof
-    folders[name] = test::copy_files(*medium);
+    folders[name] = test::with_plain_manifest(test::copy_files(*medium));
     folders[name].erase("LOCK");
   }
   return folders;

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/reusing_log.hpp"
 #include "varve/inspect.hpp"
 
@@ -16,7 +17,7 @@ test::Files make_reused_log() {
   REQUIRE(log.truncate_prefix(log.segments().end()[-2].offsets.begin));
   REQUIRE(log.truncate_suffix({670}));
   test::append_known(log, 675, Ack::disk);
-  test::Files files = test::copy_files(*storage);
+  test::Files files = test::with_plain_manifest(test::copy_files(*storage));
   files.erase("LOCK");
   return files;
 }

@@ -124,6 +124,23 @@ class Manifest:
         return next((e.epoch for e in reversed(self.epochs) if e.first_offset <= offset), None)
 
 
+def is_whole(data: bytes) -> bool:
+    return len(data) >= 128 and data[:8] == b"VARVEMAN" and xxh3(data[:-8]) == int.from_bytes(data[-8:], "little")
+
+
+def find_manifest(main: bytes, spare: bytes) -> bytes:
+    """The bytes of the manifest, given those of MANIFEST and MANIFEST.spare."""
+    is_pointer = is_whole(main) and int.from_bytes(main[8:12], "little") == 6
+    if is_whole(main) and not is_pointer:
+        return main
+    pages = [spare[at:at + 4096] for at in range(0, len(spare) - 4095, 4096)]
+    slots = [b"".join(pages[first::2]) for first in (0, 1)]
+    copies = [slot[:int.from_bytes(slot[12:16], "little")] for slot in slots]
+    valid = [copy for copy in copies if is_whole(copy) and (not is_pointer or copy[16:32] == main[16:32])]
+    require(bool(valid) or not is_pointer, "neither of its slots is valid")
+    return max(valid, key=lambda copy: int.from_bytes(copy[32:40], "little"), default=main)
+
+
 def read_manifest(data: bytes) -> Manifest:
     layout = struct.Struct("<8sII16sQQQHHIIIQQQqQII")
     require(len(data) >= layout.size + 8, "it is missing or cut short")

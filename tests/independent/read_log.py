@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from layout import (COMPACTED_ID, FRAME_HEADER_SIZE, GAP, INDEX_HEADER_SIZE, LEAST_I64, SEGMENT_BEGIN, SEGMENT_END,
                     REPLICATED_FLAGS, SEGMENT_HEADER_SIZE, Entry, Frame, Invalid, Record, Segment, Unknown, durable_end, is_blank,
-                    read_frame_header, read_high_watermark, read_index, read_manifest, require)
+                    find_manifest, read_frame_header, read_high_watermark, read_index, read_manifest, require)
 
 
 class Damage(Exception):
@@ -52,7 +52,8 @@ class LogReader:
     def __init__(self, files: Mapping[str, bytes]) -> None:
         self.files = files
         try:
-            self.manifest = read_manifest(files.get("MANIFEST", b""))
+            require("MANIFEST" in files, "it is missing")
+            self.manifest = read_manifest(find_manifest(files["MANIFEST"], files.get("MANIFEST.spare", b"")))
         except Invalid as invalid:
             raise Damage("MANIFEST", 0, invalid) from None
         self.high_watermark = 1 << 63  # the end of all offsets
@@ -297,7 +298,7 @@ def durable_ends(segment: Segment, begin: int, base_position: int) -> Iterator[i
 
 def load(directory: Path) -> dict[str, bytes]:
     """The files that are the log. Whatever else is there holds nothing of it."""
-    part = re.compile(r"MANIFEST|REPLICA|\d{20}\.(log|idx|compact|[0-9a-f]{16}\.checkpoint)")
+    part = re.compile(r"MANIFEST(\.spare)?|REPLICA|\d{20}\.(log|idx|compact|[0-9a-f]{16}\.checkpoint)")
     return {path.name: path.read_bytes() for path in directory.iterdir() if part.fullmatch(path.name)}
 
 

@@ -70,7 +70,7 @@ class IndependentReader(unittest.TestCase):
         return expected
 
     def test_golden_logs(self) -> None:
-        for log in sorted(GOLDEN.iterdir()):
+        for log in [*sorted(GOLDEN.iterdir()), GOLDEN.parent / "v6"]:
             for options in ([], ["--json"]):
                 with self.subTest(log=log.name, options=options):
                     ours = run_reader(log, *options)
@@ -220,6 +220,7 @@ class IndependentReader(unittest.TestCase):
             self.assertEqual(lines, intact[: len(lines)])
 
         self.check_damaged(files, "MANIFEST", range(len(files["MANIFEST"])), check)
+        self.check_damaged(files, "MANIFEST.spare", range(0, len(files["MANIFEST.spare"]), 16), check)
         segment = "00000000000000000000.log"
         used = len(files[segment].rstrip(b"\0"))
         self.check_damaged(files, segment, range(used + 16), check)

@@ -10,6 +10,7 @@
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/varve.hpp"
 
 namespace varve::test::shared_journal {

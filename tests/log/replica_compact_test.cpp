@@ -5,6 +5,7 @@
 
 #include "support/compacted_replica.hpp"
 #include "support/log_files.hpp"
+#include "support/plain_manifest.hpp"
 
 namespace varve {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 using namespace test;
 
 std::uint8_t manifest_version_of(StorageBackend& storage) {
-  return static_cast<std::uint8_t>(copy_files(storage).at("MANIFEST").at(8));
+  return static_cast<std::uint8_t>(with_plain_manifest(copy_files(storage)).at("MANIFEST").at(8));
 }
 
 Result<void> verify_whole_prefix(const ReplicaLog& log) {

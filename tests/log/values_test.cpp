@@ -9,6 +9,7 @@
 #include "support/small_disk.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/varve.hpp"
 
 namespace varve::test::durable_values {

@@ -10,6 +10,7 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/replay/replayed_view.hpp"

@@ -9,6 +9,7 @@
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/store/filename.hpp"

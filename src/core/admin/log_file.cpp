@@ -4,6 +4,7 @@
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
@@ -17,6 +18,7 @@ bool may_need_journal(StorageBackend& storage) {
 
 // A replica cannot be opened for writing outside its group, so this edits the manifest itself.
 Result<void> drop_segments_below(StorageBackend& storage, Offset offset) {
+  VARVE_TRY(settle_manifest(storage));
   VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
   if (!manifest || manifest->segments.empty()) return {};
   auto& segments = manifest->segments;
@@ -29,7 +31,7 @@ Result<void> drop_segments_below(StorageBackend& storage, Offset offset) {
       manifest->dropped.push_back({gone->id, gone->base_offset});
     segments.erase(segments.begin(), kept);
     ++manifest->generation;
-    VARVE_TRY(store_in_any_room(storage, *manifest));
+    VARVE_TRY(commit_manifest(storage, *manifest));
   }
   // A crash may have left others.
   VARVE_TRY_ASSIGN(const auto files, storage.list());

@@ -12,6 +12,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
@@ -56,6 +57,7 @@ class Salvager {
  private:
   Result<void> salvage_locked() {
     // Whoever was killed may have left a manifest that can go again.
+    VARVE_TRY(settle_manifest(storage_));
     VARVE_TRY(storage_.sync_names());
     VARVE_TRY(finish_interrupted());
     VARVE_TRY(remove_unfinished());
@@ -118,7 +120,7 @@ class Salvager {
     if (!stored) return {};
     stored->has_values = false;
     stored->generation = ++found_.manifest.generation;
-    return store_in_any_room(storage_, *stored);
+    return commit_manifest(storage_, *stored);
   }
 
   // If the listed checkpoint is damaged, or there is no manifest, another file may take its place.
@@ -188,7 +190,7 @@ class Salvager {
     VARVE_TRY(storage_.sync_names());
     manifest.salvaging = false;
     ++manifest.generation;
-    return store_manifest(storage_, manifest);
+    return commit_manifest(storage_, manifest);
   }
 
   // Of a compacted segment whose header is damaged nothing can be read, and the next opening would
@@ -439,7 +441,7 @@ class Salvager {
     manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
     manifest.begin_epoch(std::max(manifest.epoch(), epoch_) + 1, manifest.next_offset);
     manifest.replicated = manifest.truncating = false;  // its replicas have what this one lost
-    auto stored = store_manifest(storage_, manifest);
+    auto stored = commit_manifest(storage_, manifest);
     // From now on what was made belongs to the log; perhaps also after an error.
     if (stored || !is_transient(stored.error())) made_.clear();
     if (!stored) return stored;

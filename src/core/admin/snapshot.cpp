@@ -22,6 +22,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/recovery.hpp"

@@ -30,9 +30,7 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),
-      flusher_(versions, *this, mutex_, end.next_position, journal) {
-  versions.on_no_space([this] { free_unused_files(); });
-}
+      flusher_(versions, *this, mutex_, end.next_position, journal) {}
 
 // ---- append ------------------------------------------------------------------------------------
 

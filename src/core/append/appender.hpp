@@ -59,7 +59,6 @@ class Appender final : FlushSource {
            const std::shared_ptr<OpenJournal>& journal);
   Appender(const Appender&) = delete;
   Appender& operator=(const Appender&) = delete;
-  ~Appender() { versions_.on_no_space(nullptr); }
 
   // Not for a replicated log: see append_entries(). `held`: although the call has Ack::os, its caller
   // waits for a sync before it acknowledges the records. See FileFlusher::hold.
@@ -158,7 +157,6 @@ class Appender final : FlushSource {
     PageShape pages{};
     std::uint64_t pages_from = 0;  // what was ready at the last wake-up
     bool spare = false;
-    std::uint64_t size = 0;  // the segment's, rounded down to a power of two
     bool write_out = false;
     std::uint64_t written_out = 0;  // the end of the last Unwritten
   };

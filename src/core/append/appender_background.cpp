@@ -1,6 +1,5 @@
 // Appender: what it asks of the background threads, and the state that they read.
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "append/appender.hpp"
@@ -12,12 +11,10 @@ namespace varve::inline v0::detail {
   if (SharedSync* const member = flusher_.member()) member->note_append();
   Tasks& tasks = core_->tasks;
   if (!tasks.has_threads()) return;
-  // The background reserves space for the manifest as the segment grows, and then the next segment.
-  const std::uint64_t position = active_->position().value;
-  const std::uint64_t size = std::bit_floor(position);
-  bool ahead = std::exchange(asked_.size, size) != size;
-  if (!asked_.spare && wants_spare()) asked_.spare = ahead = true;
-  if (ahead) tasks.wake(Work::prepare);
+  if (!asked_.spare && wants_spare()) {
+    asked_.spare = true;
+    tasks.wake(Work::prepare);
+  }
   if (plan_.writes_out && !asked_.write_out && unwritten_bytes() != 0) {
     asked_.write_out = true;
     tasks.wake(Work::write_out);

@@ -15,6 +15,7 @@ namespace varve::inline v0::detail {
 Result<void> Appender::roll(std::uint64_t body_bytes) {
   flusher_.files().unsettle();  // a shared sync must not wait for the new file
   if (active_ && !active_->has_records()) return enlarge(body_bytes);
+  VARVE_TRY(versions_.reserve_for_roll());
   VARVE_TRY(allocator_.prepare(body_bytes, plan_.first_pages));
 
   // All memory first: after the rename nothing may fail.

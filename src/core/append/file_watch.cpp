@@ -9,6 +9,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
@@ -66,6 +67,11 @@ Result<void> FileWatch::find_deleted(const SegmentFile* active) const {
   if (active != nullptr && !active->file->is_named(active->name))
     return deleted_while_open(storage, active->name);
   if (is_absent(storage, manifest_name)) return deleted_while_open(storage, manifest_name);
+  if (is_absent(storage, manifest_spare_name)) {
+    const auto manifest = load_manifest(*core_.storage);
+    if (!manifest.has_value() && manifest.error() == Errc::corrupt)
+      return deleted_while_open(storage, manifest_spare_name);
+  }
   if (core_.replicated && is_absent(storage, replica_name))
     return deleted_while_open(storage, replica_name);
   // Last, so that no LOCK is created in a directory that is being removed.

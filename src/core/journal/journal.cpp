@@ -15,6 +15,7 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/journal_member.hpp"
 #include "varve/detail/journal/lease_release.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/state/event_log.hpp"
 
 namespace varve::inline v0 {

@@ -11,6 +11,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/replay/replayed_view.hpp"
@@ -192,6 +193,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !storage->stat(manifest_name))
     VARVE_TRY(create_readers_file(*storage));
+  VARVE_TRY(settle_manifest(*storage));
   VARVE_TRY_ASSIGN(Recovered recovered, journal ? journal->recover(*storage, *lock, options)
                                                 : recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
@@ -230,9 +232,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (recovered.has_value_file && (core->options.cipher || !recovered.manifest.has_values) &&
       !renew_values())
     VARVE_TRY(appender->check_open());
-  if (core->options.log_bytes_max != 0 ||
-      recovered.end.next_position >= VersionSet::spare_from_bytes)
-    versions->reserve_space();
+  if (!recovered.was_idle) VARVE_TRY(versions->claim_room());
   (void)core->checkpoint_reserve.renew();  // the log must open on a full disk too
   maintenance->warn_of_clock_skew();
   VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);

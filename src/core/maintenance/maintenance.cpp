@@ -22,24 +22,9 @@ Result<void> Maintenance::prepare_files() {
   const std::lock_guard lock(preparing_);
   if (core_.closed.load()) return {};  // the files may belong to another process by now
   if (core_.failure.happened()) return core_.failure.answer();
-  reserve_manifest_space();
   auto ready = appender_.make_ready();
   auto spare = appender_.prepare_spare();
   return ready ? std::move(spare) : std::move(ready);
-}
-
-// The manifest itself learns of the log's size only when a segment is sealed. A spare that was used
-// up on a full disk must also be back before appends take the space that has become free.
-void Maintenance::reserve_manifest_space() {
-  if (!space_reserved_ && core_.options.log_bytes_max == 0 && !log_.pins.has_readers() &&
-      appender_.end().next_position < VersionSet::spare_from_bytes)
-    return;
-  const auto spare = core_.storage->stat(manifest_spare_name);
-  if (space_reserved_ && spare && spare->size != 0) return;
-  // No file is created in a directory that is being removed.
-  if (!core_.storage->stat(manifest_name)) return;
-  log_.versions.reserve_space();
-  space_reserved_ = true;
 }
 
 Result<void> Maintenance::run(Deadline& next) {

@@ -52,7 +52,6 @@ class Maintenance {
   using Steady = std::chrono::steady_clock;
 
   Result<void> prepare_files();
-  void reserve_manifest_space();
   Result<void> roll_when_old(Deadline& next);
   Result<void> sync_when_due(Deadline& next);
   void remove_when_due(Deadline& next);
@@ -66,7 +65,6 @@ class Maintenance {
   Appender& appender_;
   std::mutex preparing_;
   std::mutex freeing_;
-  bool space_reserved_ = false;  // under preparing_
   // Each is set from the first report of a failure until the task succeeds again.
   std::atomic<bool> prepare_failed_{false};
   std::atomic<bool> run_failed_{false};

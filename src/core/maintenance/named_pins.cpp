@@ -198,7 +198,6 @@ Result<void> NamedPins::allow_readers() {
 
 // Readers empty the log, so neither their moves nor the trims that follow may need free space.
 Result<void> NamedPins::admit_readers() {
-  versions_.reserve_space();
   for (const NamedPin& pin : list()) reserve_reader_pin(*core_.storage, pin.name);
   VARVE_TRY(create_readers_file(*core_.storage));  // syncs the names
   has_readers_ = true;

@@ -76,7 +76,7 @@ Result<void> PrefixTrimmer::truncate_prefix(Offset new_start) {
 Result<void> PrefixTrimmer::make_removable(Offset new_start) {
   if (is_worth_sealing(new_start)) VARVE_TRY(sealer_.seal_all());
   VARVE_TRY(appender_.flusher().wait_durable(new_start.value, std::nullopt, /*appended=*/true));
-  return sealer_.seal_rolled(/*frees_space=*/true);
+  return sealer_.seal_rolled();
 }
 
 // Whether so much of the active segment is below `new_start` that deleting it is worth a new

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "maintenance/named_pins.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/state/readers_file.hpp"
 
 namespace varve::inline v0::detail {

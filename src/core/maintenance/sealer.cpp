@@ -18,9 +18,9 @@ bool has_writer(const std::vector<RolledSegment>& rolled, const RolledSegment& w
 
 }  // namespace
 
-Result<void> Sealer::seal_rolled(bool frees_space) {
+Result<void> Sealer::seal_rolled() {
   std::optional<Synced> synced;
-  const Result<Changes> changes = sync_and_commit(frees_space, synced);
+  const Result<Changes> changes = sync_and_commit(synced);
   appender_.flusher().tell(synced);
   if (!changes) return changes.error();
   report(*changes);
@@ -28,7 +28,7 @@ Result<void> Sealer::seal_rolled(bool frees_space) {
 }
 
 // The disk is waited for outside the change lock, so another thread may seal some segments first.
-Result<Changes> Sealer::sync_and_commit(bool frees_space, std::optional<Synced>& synced) {
+Result<Changes> Sealer::sync_and_commit(std::optional<Synced>& synced) {
   const auto leave = [](Sealer* self) {
     --self->sealing_;
     self->sealed_.notify_all();
@@ -48,10 +48,8 @@ Result<Changes> Sealer::sync_and_commit(bool frees_space, std::optional<Synced>&
   VersionEdit edit = seal_rolled_edit(*version, count, appender_.unrecorded_after(count),
                                       appender_.end().append_time_ms);
   edit.epoch = appender_.epoch().value;
-  edit.frees_space = frees_space;
   VARVE_TRY_ASSIGN(Changes changes, versions_.commit(edit));
   sealed_.notify_all();
-  // Indexes are optional, and must not take the space that the manifest needs.
   for (const RolledSegment& one : edit.sealed)
     if (!write_index(*one.writer, one.meta)) break;
   drop_old_cache();

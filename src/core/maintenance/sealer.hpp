@@ -28,8 +28,8 @@ class Sealer {
         appender_(appender),
         cached_from_(appender.end().next_position) {}
 
-  // Seals the segments that were rolled before the call. See VersionEdit::frees_space.
-  Result<void> seal_rolled(bool frees_space = false);
+  // Seals the segments that were rolled before the call.
+  Result<void> seal_rolled();
 
   // Also seals the active segment. Unlike a roll, that blocks appends for a sync, but needs no
   // space for the next segment.
@@ -65,7 +65,7 @@ class Sealer {
   void report(const Changes& changes);
 
  private:
-  Result<Changes> sync_and_commit(bool frees_space, std::optional<Synced>& synced);
+  Result<Changes> sync_and_commit(std::optional<Synced>& synced);
   Result<std::vector<RolledSegment>> write_out_rolled();
   Result<void> write_index(const SegmentWriter& writer, const SegmentMeta& meta) const;
   Result<void> mark_clean() VARVE_REQUIRES(versions_.locks.change);

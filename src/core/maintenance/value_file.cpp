@@ -10,6 +10,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/store/byte_source.hpp"
 #include "varve/detail/store/codec.hpp"

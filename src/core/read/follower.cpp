@@ -10,6 +10,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/store/filename.hpp"
 

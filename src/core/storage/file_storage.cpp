@@ -101,6 +101,12 @@ class FileStorage final : public StorageBackend {
                   ? open_or_create(*directory_, owned)
                   : open_existing(*directory_, owned, mode == OpenMode::read ? O_RDONLY : O_RDWR);
     if (!fd) return fd.error();
+    // The manifest is overwritten in place, which must not change a copy made of hard links.
+    if (mode == OpenMode::write && (name == manifest_name || name == manifest_spare_name)) {
+      VARVE_TRY_ASSIGN(const auto status, status_of(*fd, directory_->path_of(name)));
+      if (status.st_nlink > 1)
+        return system_error(EMLINK, directory_->path_of(name) + ": open for writing");
+    }
     if (mode == OpenMode::create && retry([&] { return ::ftruncate(fd->get(), 0); }) != 0) {
       return failure(directory_->path_of(name), "empty");
     }

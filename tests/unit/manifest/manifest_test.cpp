@@ -11,6 +11,7 @@
 
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/memory_storage.hpp"
 

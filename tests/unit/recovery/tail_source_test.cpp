@@ -10,6 +10,7 @@
 
 #include "support/log_tools.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

@@ -1,6 +1,7 @@
 // Store, Index and Segment as examples/layers.cpp uses them.
 #include "support/log_tools.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/store.hpp"
 

@@ -12,6 +12,7 @@
 #include "support/log_files.hpp"
 #include "support/small_log.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/state/segment_cache.hpp"
 #include "varve/faulty_storage.hpp"
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "support/catch.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/version/edits.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/memory_storage.hpp"

@@ -16,8 +16,10 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/staged_log.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
+#include "varve/detail/store/spare_file.hpp"
 #include "varve/forwarding_storage.hpp"
 
 namespace varve::inline v0::detail {

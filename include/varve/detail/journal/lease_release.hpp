@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "varve/detail/journal/journal_store.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/replay/lease_search.hpp"
 
 namespace varve::inline v0::detail {
@@ -44,15 +45,19 @@ inline FrameEvidence compare_frames(const JournalStore& store, std::uint64_t lea
   return read ? found : FrameEvidence();
 }
 
-// A killed writer may not have synced the name of the manifest that gave up a lease. `listed` is the
-// one that the manifest has, or 0.
+// A killed writer may not have synced the manifest that gave up a lease. `listed` is the one that the
+// manifest has, or 0.
 inline Result<void> sync_before_release(const JournalStore& store, StorageBackend& log,
                                         std::uint64_t listed) {
   const std::string path = path_between(store.storage(), log);
   const auto is_given_up = [&](std::uint64_t id, const Lease& lease) {
     return id != listed && lease.path == path;
   };
-  return store.leases().unused(is_given_up).empty() ? Result<void>() : log.sync_names();
+  if (store.leases().unused(is_given_up).empty()) return {};
+  const auto lock = log.lock();  // its holder has settled the manifest already
+  if (lock) VARVE_TRY(settle_manifest(log));
+  if (!lock && lock.error() != Errc::locked) return lock.error();
+  return log.sync_names();
 }
 
 // What becomes of the listed lease if its path is another one and vacated. The log was moved or is a

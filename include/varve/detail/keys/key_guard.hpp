@@ -40,8 +40,8 @@ class KeyGuard {
   // For entries that a replicator may still reject. It does not list their key.
   const Cipher& proposal_cipher() const noexcept { return proposing_; }
 
-  // The marker needs no sync. Until the next manifest syncs the directory no data is deleted, so
-  // verify() finds the key again.
+  // The marker needs no sync. VersionSet syncs the directory before any data is deleted, and until
+  // then verify() finds the key again.
   Result<void> list(std::optional<CipherKeyName> key) {
     if (!key) return {};
     const std::uint64_t packed = std::uint64_t{key->id} << 32 | key->check;

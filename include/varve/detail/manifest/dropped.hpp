@@ -12,7 +12,7 @@
 
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/result.hpp"

@@ -1,6 +1,5 @@
-// Manifest: which segments are the log, in order, and the few facts that must not be guessed. One
-// small file, replaced as a whole: the rename, made durable, is the commit point of every change of
-// structure.
+// Manifest: which segments are the log, in order, and the few facts that must not be guessed. Storing
+// it (manifest_file.hpp) is the commit point of every change of structure.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +18,6 @@
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
-#include "varve/detail/store/spare_file.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
@@ -172,44 +170,6 @@ std::vector<std::byte> encode_manifest(const Manifest& manifest);
 
 // Errors: Errc::corrupt, Errc::unsupported_format.
 Result<Manifest> decode_manifest(Bytes file);
-
-// Nullopt if there is no such file.
-Result<std::optional<Manifest>> load_manifest(StorageBackend& storage);
-
-// Replaces the manifest by this one, durably. A transient error (see is_transient) leaves the old
-// one; after any other it is not known which one the medium holds. On a full disk it uses up the
-// spare, and makes another one from the space of the old manifest.
-Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest);
-
-// Keeps the space for a manifest of about twice that size. See keep_spare().
-inline void keep_manifest_spare(StorageBackend& storage, const ManifestFacts& facts,
-                                std::size_t segments) noexcept {
-  const std::uint64_t entries = segments + facts.epochs.size() + facts.dropped.size();
-  keep_spare(storage, manifest_spare_name,
-             whole_pages(1024 + facts.journal.path.size() + 128 * entries));
-}
-
-// Whether a writer has given up a sealed segment since it was read of that log.
-bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta);
-
-// Removes the index of a segment, the oldest's if there is one: it can be made again. Whether there
-// was any.
-bool free_an_index(StorageBackend& storage, const Manifest& manifest);
-
-// Calls `store`, which stores a manifest like that one. If there is neither room nor a spare for it,
-// deletes indexes, which can be made again, until there is room. Truncating is the way out of a
-// full disk, and it needs a new manifest.
-template <class Store>
-Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest, Store store) {
-  auto stored = store();
-  // Each frees a block at least; if that many are no help, it is not the disk that is full.
-  std::size_t left = 16 + manifest.segments.size() / 32;
-  while (!stored && stored.error() == Errc::no_space && left-- > 0 &&
-         free_an_index(storage, manifest))
-    stored = store();
-  return stored;
-}
-Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest);
 
 // Layout (docs/internals/format.md): a fixed part, then epochs, segments, dropped segments and what
 // compacted ones replaced, then the check.
@@ -535,62 +495,6 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   manifest.compared_offset = compared_offset(manifest, flags >> 16U);
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   return manifest;
-}
-
-inline Result<std::optional<Manifest>> load_manifest(StorageBackend& storage) {
-  auto file = storage.open(manifest_name, OpenMode::read);
-  if (!file) {
-    if (is_missing(file.error())) return std::optional<Manifest>();
-    if (file.error().code() == std::errc::too_many_symbolic_link_levels)
-      return bad_manifest(
-          "a symbolic link is in the place of a log file; move it out of the directory");
-    return file.error();
-  }
-  VARVE_TRY_ASSIGN(const std::uint64_t size, (*file)->size());
-  if (size > manifest_bytes_max) return bad_manifest("the file is too large to be a manifest");
-  std::vector<std::byte> bytes(static_cast<std::size_t>(size));
-  VARVE_TRY_ASSIGN(const std::size_t read, (*file)->read_at({0}, bytes));
-  bytes.resize(read);
-  VARVE_TRY_ASSIGN(Manifest manifest, decode_manifest(bytes));
-  return std::optional<Manifest>(std::move(manifest));
-}
-
-inline Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest) {
-  // What could not be read back must never replace what can.
-  if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
-  const std::vector<std::byte> bytes = encode_manifest(manifest);
-  auto written = write_new_file(storage, manifest_new_name, bytes);
-  if (!written &&
-      (written.error() != Errc::no_space || !fill_spare(storage, manifest_spare_name, bytes)))
-    return written;
-  VARVE_TRY(storage.rename(written ? manifest_new_name : manifest_spare_name, manifest_name));
-  if (!written) keep_manifest_spare(storage, manifest, manifest.segments.size());
-  return keep_failure([&]() -> Result<void> {
-    auto synced = storage.sync_names();
-    if (!synced && is_transient(synced.error())) {  // too late to be that
-      return Error(std::make_error_code(std::errc::io_error),
-                   "MANIFEST: the new version is in place but not durable (" +
-                       synced.error().message() + ")");
-    }
-    return synced;
-  });
-}
-
-inline bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta) {
-  const auto now = load_manifest(storage).value_or(std::nullopt);
-  return now && meta.sealed && now->log == log && now->start_offset >= meta.end_offset;
-}
-
-inline Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest) {
-  return store_in_any_room(storage, manifest, [&] { return store_manifest(storage, manifest); });
-}
-
-inline bool free_an_index(StorageBackend& storage, const Manifest& manifest) {
-  const auto remove = [&](const auto& one) {
-    return storage.remove(index_name({one.base_offset})).has_value();
-  };
-  return std::any_of(manifest.dropped.begin(), manifest.dropped.end(), remove) ||
-         std::any_of(manifest.segments.begin(), manifest.segments.end(), remove);
 }
 
 }  // namespace varve::inline v0::detail

@@ -15,6 +15,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/detail/store/store.hpp"
@@ -87,7 +88,7 @@ inline Result<void> finish_truncation(StorageBackend& storage, Manifest& manifes
   VARVE_TRY(storage.sync_names());
   VARVE_TRY(truncate_files(storage, manifest));
   ++manifest.generation;
-  return store_in_any_room(storage, manifest);
+  return commit_manifest(storage, manifest);
 }
 
 }  // namespace varve::inline v0::detail

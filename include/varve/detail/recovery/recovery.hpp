@@ -17,6 +17,7 @@
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/damage.hpp"
@@ -295,25 +296,22 @@ inline void tidy(StorageBackend& storage, const LogId& log, const TailSegment& s
                     {log, segment.meta.id, segment.meta.end_position});
 }
 
-// Stores what recovery made of a log. Whatever filled the disk, there may be room that was reserved
-// after the ends of its segments.
-inline Result<void> store_recovered(StorageBackend& storage, const Manifest& manifest,
+// Stores what recovery made of a log. That of an earlier release may have no room for its manifest,
+// but some that was reserved after the ends of its segments.
+inline Result<void> store_recovered(StorageBackend& storage, Manifest& manifest,
                                     const std::vector<TailSegment>& tail) {
-  return store_in_any_room(storage, manifest, [&] {
-    auto stored = store_manifest(storage, manifest);
-    if (stored || stored.error() != Errc::no_space) return stored;
-    for (const TailSegment& segment : tail) {
-      const std::uint64_t end = whole_pages(used_end(segment).value + frame_header_bytes);
-      const bool blank_after =
-          !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
-      if (end >= segment.file_size) continue;
-      if (segment.file->header.is_reused())
-        (void)segment.file->file->erase({end}, {segment.file_size});
-      else if (blank_after)
-        segment.file->file->release({end}, {segment.file_size});
-    }
-    return store_manifest(storage, manifest);
-  });
+  auto stored = commit_manifest(storage, manifest);
+  if (stored || stored.error() != Errc::no_space) return stored;
+  for (const TailSegment& segment : tail) {
+    const std::uint64_t end = whole_pages(used_end(segment).value + frame_header_bytes);
+    const bool blank_after = !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
+    if (end >= segment.file_size) continue;
+    if (segment.file->header.is_reused())
+      (void)segment.file->file->erase({end}, {segment.file_size});
+    else if (blank_after)
+      segment.file->file->release({end}, {segment.file_size});
+  }
+  return commit_manifest(storage, manifest);
 }
 
 // Whether a compacted segment took the place of that one, and is not there.
@@ -463,7 +461,7 @@ inline Result<void> adopt_copy(StorageBackend& storage, Manifest& manifest,
     manifest.begin_epoch(epoch_of_copy(manifest.epoch(), random), manifest.next_offset);
   manifest.is_copy = false;
   ++manifest.generation;
-  return store_in_any_room(storage, manifest);
+  return commit_manifest(storage, manifest);
 }
 
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
@@ -493,8 +491,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
                                     "refuses a torn tail; open once with Recovery::drop_torn_tail");
   }
   VARVE_TRY(name_all_compacted(storage, *manifest, found.inventory));
-  // Before recovery needs space for a manifest. Those beside a damaged one may be of use to
-  // salvage.
+  // Those beside a damaged one may be of use to salvage.
   if (!found.checkpoint_damage)
     VARVE_TRY(remove_unlisted_checkpoints(storage, *manifest, found.inventory.checkpoints));
 

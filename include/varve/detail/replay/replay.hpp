@@ -16,6 +16,7 @@
 
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
 #include "varve/memory_storage.hpp"

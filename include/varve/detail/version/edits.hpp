@@ -56,7 +56,6 @@ inline VersionEdit trim_edit(const LogVersion& version, std::uint64_t start, std
   std::erase_if(edit.removed, [&](const SegmentMeta& one) {
     return one.end_offset > std::min(*edit.start, limit);
   });
-  edit.frees_space = true;
   return edit;
 }
 
@@ -82,7 +81,7 @@ inline VersionEdit keep_segments_edit(const LogVersion& version, const PausedEnd
   edit.end = paused.end;
   edit.end->segment_id = edit.end->segment_end = 0;
   if (count > 0) edit.end = end_after(all[count - 1], paused.end.append_time_ms);
-  edit.moves_end = edit.frees_space = true;
+  edit.moves_end = true;
   return edit;
 }
 

@@ -67,8 +67,6 @@ struct VersionEdit : FactsEdit {
   bool keeps_epoch = false;
   // With keeps_epoch: this many of the latest epochs stay, even if the start has passed them.
   std::size_t epochs_min = 1;
-  // It is on the way out of a full disk, so indexes may be deleted to make space for its manifest.
-  bool frees_space = false;
   // It was planned without the change lock, when there had been this many suffix truncations.
   std::optional<std::uint64_t> truncations{};
 };

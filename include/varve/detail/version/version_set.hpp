@@ -15,6 +15,7 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
 #include "varve/detail/state/log_core.hpp"
@@ -44,9 +45,6 @@ inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept
 // Thread-safe.
 class VersionSet {
  public:
-  // A log that has grown to this size keeps a spare for its manifest. A smaller one has little to free.
-  static constexpr std::uint64_t spare_from_bytes = 256u << 10;
-
   // `log` has its recovered version, and outlives this.
   explicit VersionSet(LogCore& log)
       : core(log), locks(log.locks), generation_(log.current.facts()->generation) {}
@@ -59,10 +57,12 @@ class VersionSet {
   // Nothing has changed after a conflict, a transient error, Errc::closed or an exception. Any
   // other error has failed the log, because it is unknown which manifest the disk has.
   Result<Changes> commit(const VersionEdit& edit) VARVE_REQUIRES(locks.change) {
-    return store_and_publish(edit, /*may_reclaim=*/true);
+    // Key markers must be durable before records that have their keys are deleted.
+    if (core.options.cipher && !is_retired() && !core.failure.happened()) VARVE_TRY(sync_names());
+    return store_and_publish(edit);
   }
   Result<void> commit(const FactsEdit& edit) {
-    VARVE_TRY(store_and_publish(VersionEdit{edit}, /*may_reclaim=*/false));
+    VARVE_TRY(store_and_publish(VersionEdit{edit}));
     return {};
   }
 
@@ -106,8 +106,6 @@ class VersionSet {
       return removed.error();
     }
     forget_dropped(*removed);
-    const MutexLock lock(locks.manifest);
-    renew_spare();  // another program may have taken the space of the last one
     return {};
   }
 
@@ -132,34 +130,43 @@ class VersionSet {
   // Goes up with each commit after which more files may be deleted.
   std::uint64_t drop_count() const noexcept { return drop_count_.load(); }
 
-  // From now on keeps a spare, so that a commit needs no free space.
-  void reserve_space() noexcept {
+  // Gives the manifest's files disk blocks of their own, if the disk has any.
+  Result<void> claim_room() {
     const MutexLock lock(locks.manifest);
-    keeps_spare_ = true;
-    renew_spare();
+    ManifestFiles files(*core.storage);
+    auto claimed = files.reserve(wanted_room());
+    if (claimed || is_transient(claimed.error())) claimed = files.claim_blocks();
+    if (claimed || is_transient(claimed.error())) return {};
+    return claimed;
+  }
+
+  // Reserves the room to list one more segment. It does not wait for a commit, which reserves too.
+  Result<void> reserve_for_roll() {
+    const std::uint64_t room = wanted_room();
+    if (room <= room_.load() || !locks.manifest.try_lock()) return {};
+    const MutexLock lock(locks.manifest, std::adopt_lock);
+    VARVE_TRY(ManifestFiles(*core.storage).reserve(room));
+    room_.store(room);
+    return {};
   }
 
   // Refuses all later commits, because the files may then belong to another writer.
   void retire() noexcept VARVE_REQUIRES(locks.change) { core.retired.store(true); }
   bool is_retired() const noexcept { return core.retired.load(); }
 
-  // Calls `stored` now, after each manifest, and after forget_dropped(). Calls `free_space` when a
-  // manifest does not fit. Both run under the manifest lock; the first must not throw.
+  // Calls `stored` now, after each manifest, and after forget_dropped(). It runs under the manifest
+  // lock, and must not throw.
   void on_stored(std::function<void(const ManifestFacts&)> stored) {
     const MutexLock lock(locks.manifest);
     on_stored_ = std::move(stored);
     on_stored_(*core.current.facts());
-  }
-  void on_no_space(std::function<void()> free_space) {
-    const MutexLock lock(locks.manifest);
-    on_no_space_ = std::move(free_space);
   }
 
   LogCore& core;
   StructureLocks& locks;
 
  private:
-  Result<Changes> store_and_publish(const VersionEdit& edit, bool may_reclaim) {
+  Result<Changes> store_and_publish(const VersionEdit& edit) {
     const MutexLock lock(locks.manifest);
     if (is_retired()) return Errc::closed;
     if (core.failure.happened()) return core.failure.answer();
@@ -178,7 +185,7 @@ class VersionSet {
     const NewBounds bounds = bounds_of(edit, changes.old_end);
     if (bounds.truncation) core.truncations.reserve();
 
-    VARVE_TRY(store(manifest, may_reclaim, edit.frees_space));
+    VARVE_TRY(store(manifest));
     if (edit.cuts_files) VARVE_TRY(complete_cut(edit, manifest, *next, changes));
     *facts = std::move(manifest);
     VARVE_TRY(complete([&] {
@@ -209,29 +216,15 @@ class VersionSet {
     return {end, end, Truncations::Range{end}};
   }
 
-  // The one place that handles a full disk and a failed write.
-  Result<void> store(Manifest& manifest, bool may_reclaim, bool frees_space)
-      VARVE_REQUIRES(locks.manifest) {
-    const auto write = [&] {
-      locks.manifest.assume_held();
-      manifest.generation = ++generation_;  // a failed write may have reached the disk too
-      return store_manifest(*core.storage, manifest);
-    };
-    const auto attempt = [&] {
-      locks.manifest.assume_held();
-      auto written = write();
-      if (written || written.error() != Errc::no_space || !may_reclaim) return written;
-      if (on_no_space_) on_no_space_();
-      core.segments.forget(current()->recorded());  // a deleted file takes space while it is mapped
-      return write();
-    };
-    auto stored = frees_space ? store_in_any_room(*core.storage, manifest, attempt) : attempt();
+  Result<void> store(Manifest& manifest) VARVE_REQUIRES(locks.manifest) {
+    manifest.generation = ++generation_;  // a failed write may have reached the disk too
+    auto stored = commit_manifest(*core.storage, manifest);
+    generation_ = manifest.generation;
     if (!stored) {
       if (!is_transient(stored.error())) core.fail(stored.error());
       return stored;
     }
     if (on_stored_) on_stored_(manifest);
-    renew_spare(manifest, manifest.segments.size());
     return {};
   }
 
@@ -242,7 +235,7 @@ class VersionSet {
       locks.manifest.assume_held();
       VARVE_TRY(truncate_files(*core.storage, manifest,
                                edit.reopened ? edit.reopened->old_end : std::nullopt));
-      VARVE_TRY(store(manifest, /*may_reclaim=*/true, /*frees_space=*/true));
+      VARVE_TRY(store(manifest));
       if (!edit.reopened) return {};
       VARVE_TRY_ASSIGN(changes.reopened, reopen(*edit.reopened));
       next.segments = new_shared<SegmentList>(
@@ -272,21 +265,14 @@ class VersionSet {
     if (edit.reopened) core.segments.forget({edit.reopened->meta});
   }
 
-  void renew_spare() noexcept VARVE_REQUIRES(locks.manifest) {
+  std::uint64_t wanted_room() const {
     const auto version = current();
-    renew_spare(*version->facts, version->segments->sealed.size() - version->rolled.size() +
-                                     (version->tail ? 1 : 0));
-  }
-  void renew_spare(const ManifestFacts& facts, std::size_t segments) noexcept
-      VARVE_REQUIRES(locks.manifest) {
-    if (keeps_spare_ || facts.next_position >= spare_from_bytes)
-      keep_manifest_spare(*core.storage, facts, segments);
+    return manifest_room(*version->facts, version->segments->sealed.size() + 2);
   }
 
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
-  bool keeps_spare_ VARVE_GUARDED_BY(locks.manifest) = false;
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
-  std::function<void()> on_no_space_ VARVE_GUARDED_BY(locks.manifest);
+  std::atomic<std::uint64_t> room_{slot_page_bytes};  // that rolls have reserved in each slot
   std::atomic<std::uint64_t> drop_count_{1};  // the recovered manifest may have dropped segments
 };
 
