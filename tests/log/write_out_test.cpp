@@ -87,8 +87,9 @@ struct WriteOutLog {
     Options options;
     options.journal = journal;
     options.observer = std::move(observer);
+    if (journal) return options;
     options.reserve_bytes = 16u << 10;
-    if (!journal) options.sync.every_bytes = 32u << 20;
+    options.sync.every_bytes = 32u << 20;
     return options;
   }
 

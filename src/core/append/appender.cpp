@@ -26,7 +26,7 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       active_(std::move(active)),
       as_closed_(core_->current.facts()->clean),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
-      policy_(core_->options, end.next_position),
+      policy_(core_->options, /*has_journal=*/journal != nullptr, end.next_position),
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),

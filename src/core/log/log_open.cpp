@@ -170,7 +170,8 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
   await_creation(options, [&] { return storage; });
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
-  // Taken out of the options, which a Reader may keep long after the log is closed.
+  // Taken out of the options, which a Reader may keep long after the log is closed. So only this
+  // function reads Options::journal.
   std::shared_ptr<OpenJournal> journal;
   if (const auto owner = std::exchange(options.journal, nullptr))
     journal = {owner, owner->for_logs_};
@@ -258,8 +259,7 @@ Result<void> Log::Impl::start_tasks() {
                         [this](Deadline& next) { (void)report_failure(maintenance->run(next)); }));
   VARVE_TRY(
       tasks.start(Work::free_space, [this](Deadline& next) { maintenance->free_space(next); }));
-  if (core->options.journal || core->options.reserve_bytes != 0)
-    write_out.emplace(*core, *appender);
+  write_out.emplace(*core, *appender);  // WritePolicy decides whether it gets work
   tasks.wake(Work::compact);
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||

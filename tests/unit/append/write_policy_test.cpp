@@ -10,7 +10,8 @@ namespace {
 
 // A policy, and the end of its log.
 struct PlannedLog {
-  explicit PlannedLog(const Options& options = {}) : policy(options, 0) {}
+  explicit PlannedLog(const Options& options = {}, bool has_journal = false)
+      : policy(options, has_journal, 0) {}
 
   void sync(std::uint64_t bytes, int times) {
     for (int i = 0; i < times; ++i) policy.note_sync(end += bytes);
@@ -77,6 +78,13 @@ TEST_CASE("write policy: nothing is prepared ahead for syncs that no append wait
     CHECK(log.plan(bytes, journaled).way == WriteWay::write_once);
     CHECK(log.plan(bytes, journaled).ahead_bytes == 0);
   }
+}
+
+TEST_CASE("write policy: one of many logs with a journal writes no zeros before its lease",
+          "[append]") {
+  const bool has_journal = GENERATE(true, false);
+  const PlannedLog log({.reserve_bytes = 16u << 10}, has_journal);
+  CHECK(log.plan(100).way == (has_journal ? WriteWay::write_once : WriteWay::overwrite));
 }
 
 TEST_CASE("write policy: unsynced bytes count from the end that a truncation left", "[append]") {

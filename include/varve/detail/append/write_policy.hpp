@@ -47,10 +47,10 @@ class WritePolicy {
   static constexpr std::uint64_t large_sync_bytes = 128u << 10;
 
   // The log's files are synced up to `position`.
-  WritePolicy(const Options& options, std::uint64_t position) noexcept
+  WritePolicy(const Options& options, bool has_journal, std::uint64_t position) noexcept
       : segment_bytes_(options.segment_bytes),
         reserve_bytes_(options.reserve_bytes),
-        has_journal_(options.journal != nullptr),
+        has_journal_(has_journal),
         has_sync_policy_(options.sync.every_bytes != 0 || options.sync.every.count() > 0),
         synced_(position) {}
 
