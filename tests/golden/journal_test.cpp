@@ -83,9 +83,7 @@ TEST_CASE("golden: a log is completed from its journal", "[golden]") {
   const test::ReadBack read = test::read_back(open_journaled(own, journal));
   CHECK(read.exact());
   CHECK(read.end == 8);
-  // Without leases, the closed journal is an empty log, which every release opens.
-  CHECK(manifest_version_of(*journal) == 1);
-  CHECK(Log::open(journal).value().metrics().bytes == 0);
+  CHECK(verify(*journal).value().intact());
 }
 
 TEST_CASE("golden: a reader finds a journal of version 1 by its path", "[golden]") {
@@ -110,7 +108,7 @@ TEST_CASE("golden: a journal keeps version 1 until it is enabled", "[golden]") {
   check_carried_log("b", varve::Journal::open(storage, options).value());
 }
 
-TEST_CASE("golden: converting a journal and back survives a crash or an error at any call",
+TEST_CASE("golden: converting and closing a journal survives a crash or an error at any call",
           "[golden]") {
   const test::Files files = read_golden_folder("v4-carried/journal");
   std::uint64_t calls = 0;
@@ -130,7 +128,7 @@ TEST_CASE("golden: converting a journal and back survives a crash or an error at
     CHECK(test::segment_names(test::copy_files(*states.back())).empty());
     REQUIRE(journal->close());
     calls = disk->calls() - before;
-    CHECK(manifest_version_of(*states.back()) == 1);
+    CHECK(manifest_version_of(*states.back()) == 5);
     for (const auto& state : states) check_carried_logs(state);
   }
   for (std::uint64_t call = 0; call < calls; ++call) {

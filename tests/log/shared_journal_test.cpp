@@ -463,7 +463,7 @@ TEST_CASE("journal: without it, the end of a read-only log is an error until rec
   CHECK(journaled(log) == expected);
 }
 
-TEST_CASE("journal: it closes as a log, with the leases that remain", "[journal]") {
+TEST_CASE("journal: it closes as a ring, with the leases that remain", "[journal]") {
   Machine machine;
   machine.join("earlier");
   machine.crash_with_records();
@@ -472,13 +472,33 @@ TEST_CASE("journal: it closes as a log, with the leases that remain", "[journal]
   machine.start();
   REQUIRE(machine.open("earlier"));
   REQUIRE(machine.journal->close());
-  CHECK(read_file(machine.path("journal") / "MANIFEST")[8] == 1);  // the version
-  CHECK_FALSE(fs::exists(machine.path("journal") / "0.ring"));
+  CHECK(read_file(machine.path("journal") / "MANIFEST")[8] == 5);  // the version
   if (GENERATE(false, true)) {
     machine.cut_power();
     machine.start();
   }
   CHECK(journaled(machine.open("a").value()) == Values{"one", "two"});
+}
+
+TEST_CASE("journal: without leases it closes small and empty, and reserves again for the next",
+          "[journal]") {
+  Machine machine;
+  const auto ring = [&](int file) {
+    return read_file(machine.path("journal") / (std::to_string(file) + ".ring"));
+  };
+  for (const char* name : {"a", "b"}) {
+    REQUIRE(append_text(machine.join(name), "a secret", {}));
+    CHECK((ring(0) + ring(1)).find("a secret") != std::string::npos);
+    CHECK(std::min(ring(0).size(), ring(1).size()) >= 16u << 10);
+    REQUIRE(machine.journal->close());
+    CHECK((ring(0) + ring(1)).find("a secret") == std::string::npos);
+    CHECK(ring(0).size() + ring(1).size() <= 16u << 10);
+    machine.logs.clear();
+    machine.start();
+    const std::string closed = ring(0) + ring(1);
+    REQUIRE(machine.journal->write_back());
+    CHECK((ring(0) + ring(1) == closed));  // so it needs no free space
+  }
 }
 
 TEST_CASE("journal: a copy from before a write-back is refused, although it has the lease",

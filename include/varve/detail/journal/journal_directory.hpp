@@ -1,7 +1,6 @@
 // JournalDirectory: the locked directory of a journal, which holds either a log or a ring.
 //
-// A journal is a log (version 1) until a lease needs the ring, and becomes a log again when it is
-// closed. Earlier releases can open it in that state. Replacing MANIFEST commits either change.
+// A journal is a log (version 1) until a lease needs the ring. Replacing MANIFEST commits that change.
 #pragma once
 
 #include <chrono>
@@ -15,7 +14,6 @@
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
-#include "varve/detail/journal/staged_log.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
@@ -23,6 +21,16 @@
 #include "varve/forwarding_storage.hpp"
 
 namespace varve::inline v0::detail {
+
+inline bool is_ring_file(std::string_view name) {
+  return name == ring_names[0] || name == ring_names[1] || name == ring_proof_name;
+}
+
+// Whether the file belongs to a journal only while that is a log.
+inline bool is_journal_log_file(std::string_view name) {
+  return is_varve_name(name) && !is_ring_file(name) && name != manifest_name && name != lock_name &&
+         name != journal_name;
+}
 
 // One thread at a time, except where noted.
 class JournalDirectory {
@@ -57,7 +65,7 @@ class JournalDirectory {
   Result<Metrics> recover_log(LeaseTable& leases) {
     if (lacks_manifest() && has_ring_files())
       return Error(Errc::corrupt, "MANIFEST: the file is missing");
-    VARVE_TRY_ASSIGN(Log log, open_log(storage_));
+    VARVE_TRY_ASSIGN(Log log, open_log());
     const auto scanned = scan_leases(log, leases);
     const bool is_known = storage_->stat(journal_name).has_value();
     if (!scanned && !is_known && scanned.error() == Errc::unsupported_format)
@@ -88,7 +96,7 @@ class JournalDirectory {
   // Durably releases these leases, and with `empties` deletes all records. Returns the log's metrics.
   Result<Metrics> release_in_log(std::span<const std::uint64_t> ids, bool empties) {
     close_reader();
-    VARVE_TRY_ASSIGN(Log log, open_log(storage_));
+    VARVE_TRY_ASSIGN(Log log, open_log());
     if (empties) {
       VARVE_TRY_ASSIGN(const Offset end, log.roll());
       VARVE_TRY(log.truncate_prefix(end));
@@ -116,17 +124,6 @@ class JournalDirectory {
   Result<void> remove_log_files() {
     close_reader();
     return remove_files(is_journal_log_file);
-  }
-
-  // Replaces the ring with a log that begins at `first`. It has the records that fill(append) passes
-  // to append(JournalRecord), which returns their offsets. After an error either one is the journal.
-  template <class Fill>
-  Result<void> commit_log(Offset first, const Fill& fill) {
-    VARVE_TRY(remove_log_files());
-    const auto manifest = stage_log(first, fill);
-    if (manifest) return store_manifest(*storage_, *manifest);
-    (void)remove_log_files();  // the disk may be full
-    return manifest.error();
   }
 
   // Fails if another program has deleted a file, whose records would be lost in a crash. Looks about
@@ -173,29 +170,14 @@ class JournalDirectory {
     return log.append(Record{Bytes(key), record.data}, {.ack = Ack::os});
   }
 
-  // Writes and syncs all files of the log but its manifest, which it returns.
-  template <class Fill>
-  Result<Manifest> stage_log(Offset first, const Fill& fill) {
-    const auto staged = new_shared<StagedLog>(storage_);
-    VARVE_TRY_ASSIGN(Log log, open_log(staged, first));
-    VARVE_TRY(fill([&](const JournalRecord& record) { return append(log, record); }));
-    VARVE_TRY(log.close());
-    VARVE_TRY(sync_names());
-    VARVE_TRY_ASSIGN(auto manifest, load_manifest(*staged));
-    if (!manifest) return deleted(manifest_name);
-    return *std::move(manifest);
-  }
-
-  // `first` applies to a new log.
-  Result<Log> open_log(const std::shared_ptr<StorageBackend>& storage, Offset first = {}) {
+  Result<Log> open_log() {
     Options options;
-    options.first_offset = first;
-    options.segment_bytes = 68u << 20;  // the most that earlier releases used
+    options.segment_bytes = 68u << 20;  // the largest that a journal of version 1 has
     options.batch_bytes_max = 3u << 20;
     options.reserve_bytes = 16u << 10;
     options.background = Background::manual;
     options.environment = environment_;
-    return Log::open(new_shared<LockedStorage>(storage), std::move(options));
+    return Log::open(new_shared<LockedStorage>(storage_), std::move(options));
   }
 
   static Result<Metrics> close_log(Log& log) {

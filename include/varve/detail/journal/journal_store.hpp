@@ -152,6 +152,7 @@ class JournalStore {
     std::optional<Cut> cut;
     const bool may_convert = !stopped_ && is_enabled();
     const auto prepare = [&]() -> Result<void> {
+      if (writer_.is_shrunk()) return {};
       if (may_convert && leases_.size() != 0) VARVE_TRY(convert());
       if (!writer_.has_ring()) {
         if (leases_.size() != 0) changed_ = true;  // a later write-back may convert it

@@ -1,4 +1,4 @@
-// JournalWriter: stores the records of an open journal, and converts it between a log and a ring.
+// JournalWriter: stores the records of an open journal, and converts it from a log to a ring.
 #pragma once
 
 #include <algorithm>
@@ -39,6 +39,8 @@ class JournalWriter {
     if (ring_id) {
       VARVE_TRY(storage->sync_names());  // the conversion may have been killed before that
       VARVE_TRY_ASSIGN(ring_, RingWriter::resume(*storage, *ring_id, ring_options(), found));
+      is_shrunk_ = found.leases.empty() && ring_->is_shrunk();
+      lap_has_frames_ = !is_shrunk_;
       note_direct_io();
       (void)directory_->remove_log_files();
       count([](Metrics&) {});
@@ -78,11 +80,14 @@ class JournalWriter {
   }
 
   bool has_ring() const noexcept { return ring_ != nullptr; }
+  // The ring is as close() has left it without leases, so there is nothing to trim or to erase.
+  bool is_shrunk() const noexcept { return is_shrunk_; }
   RoundBuffer* buffer() const noexcept { return ring_ && !closed_ ? &ring_->round() : nullptr; }
 
   // The lease has left the table.
   Result<void> release(std::uint64_t id) {
     constexpr std::size_t rewritten_bytes_max = 16u << 10;
+    if (is_shrunk_) return {};  // it was never stored
     released_.push_back(id);
     if (!ring_) return {};
     ring_->round().add({JournalKind::release, id});
@@ -117,13 +122,13 @@ class JournalWriter {
     return {};
   }
 
-  // Releases the lock. If it can, it leaves a log, which earlier releases can open.
+  // Releases the lock. A ring that a write-back has emptied also gives up its disk space.
   Result<void> close() {
     if (closed_) return failure_.happened() ? Result<void>(failure_.answer()) : Result<void>();
     auto closed = keep_failure([&]() -> Result<void> {
       VARVE_TRY(check_usable());
-      if (!ring_ || leases_.size() != 0) VARVE_TRY(sync());
-      if (ring_) convert_to_log();
+      VARVE_TRY(sync());
+      if (ring_ && leases_.size() == 0 && !lap_has_frames_) (void)ring_->shrink();
       return {};
     });
     closed_ = true;
@@ -144,6 +149,8 @@ class JournalWriter {
       return !lease || lease->is_stored;
     };
     if (is_stored(id)) return {};
+    if (is_shrunk_) VARVE_TRY(ring_->reserve_free_file());
+    is_shrunk_ = false;
     std::vector<std::uint64_t> ids = leases_.take_added();
     if (std::find(ids.begin(), ids.end(), id) == ids.end()) ids.push_back(id);
     std::erase_if(ids, is_stored);
@@ -162,6 +169,7 @@ class JournalWriter {
     if (ring_->has_free_file()) {
       if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::carry));
       VARVE_TRY(ring_->switch_files());
+      lap_has_frames_ = false;
       count([](Metrics& metrics) { ++metrics.segments_rolled; });
     }
     if (!ring_->has_lap_round()) VARVE_TRY(commit(Commit::carry));
@@ -230,26 +238,6 @@ class JournalWriter {
     released_.clear();
   }
 
-  // Replaces the ring with a log that has the same leases and frames. If that fails, both are valid.
-  void convert_to_log() {
-    const Offset first = ring_->offsets().end;
-    LeaseTable copied;
-    const auto fill = [&](const auto& append) -> Result<void> {
-      const auto add = [&](const JournalRecord& record) -> Result<void> {
-        VARVE_TRY_ASSIGN(const Offset offset, append(record));
-        note_journal_record(copied, record, {.offset = offset.value});
-        return {};
-      };
-      for (const std::uint64_t id : leases_.ids()) VARVE_TRY(copy_lease(id, first.value, add));
-      return {};
-    };
-    if (const auto converted = directory_->commit_log(first, fill); !converted)
-      return event_log().write_error(events::background_failed, converted.error());
-    take_places(copied);
-    ring_.reset();
-    (void)directory_->remove_ring_files();
-  }
-
   // Calls change(Metrics&), and updates the gauges from the ring.
   template <class Change>
   void count(const Change& change) noexcept {
@@ -284,6 +272,7 @@ class JournalWriter {
     auto committed = !checked && !is_transient(checked.error())
                          ? checked.error()
                          : ring_->commit(kind, [this](const auto& record, const auto& place) {
+                             lap_has_frames_ |= record.kind == JournalKind::frames;
                              leases_.note_stored(record, place);
                            });
     if (committed.has_value()) {
@@ -364,6 +353,8 @@ class JournalWriter {
   std::vector<std::uint64_t> released_;  // not durably yet; a ring has them in its next round
   Failure failure_;
   bool closed_ = false;
+  bool is_shrunk_ = false;
+  bool lap_has_frames_ = true;  // the active file may have some
   std::atomic<bool> uses_direct_io_{false};
   std::string_view reported_direct_io_;
   mutable std::mutex metrics_mutex_;

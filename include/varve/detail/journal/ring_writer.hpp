@@ -153,6 +153,18 @@ class RingWriter {
     return {};
   }
 
+  // For closing, after a trim: frees all space but that of the active file's rounds.
+  Result<void> shrink() {
+    if (!has_free_file() || has_unsynced_round_) return {};
+    VARVE_TRY(files_.file(active_).resize(space_[active_].end));
+    VARVE_TRY(sync(active_));  // before an empty free file says that all is erased
+    VARVE_TRY(files_.file(1 - active_).resize(0));
+    return sync(1 - active_);
+  }
+  // These two are for a resumed ring before its first write-back. A commit reserves the active file.
+  bool is_shrunk() const noexcept { return has_free_file() && space_[1 - active_].allocated == 0; }
+  Result<void> reserve_free_file() { return allocate(1 - active_, reserve_bytes_); }
+
  private:
   struct Point {
     std::uint64_t sequence = 0;
