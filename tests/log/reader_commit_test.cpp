@@ -113,7 +113,9 @@ TEST_CASE("reader commit: deletion follows only what is synced", "[log][named_re
   REQUIRE(reader.commit());
   while (rig.writer.tick() && reader.advance()) {
     CHECK(rig.after_power_loss() >= rig.writer.start_offset());
+    const std::uint64_t syncs = rig.storage->calls(StorageOp::sync);
     REQUIRE(reader.commit());
+    CHECK(rig.storage->calls(StorageOp::sync) - syncs <= 1);  // also at the end of a segment
   }
   CHECK(rig.writer.start_offset() == rig.writer.end_offset());
 }

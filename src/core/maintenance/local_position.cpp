@@ -83,10 +83,7 @@ Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
   VARVE_TRY(file->write(spare, next));
   slots_.at(spare) = next;
   latest_ = std::move(next);
-  if (passes_segment(offset)) {
-    // Release 0.4 must not find a copy below the log's start after a power loss.
-    VARVE_TRY(write_both(*file));
-  } else if (ack != Ack::os) {
+  if (ack != Ack::os || passes_segment(offset)) {  // deletion follows only what is synced
     VARVE_TRY(file->sync());
     VARVE_TRY(file->retire(durable_slot_));
     slots_.at(std::exchange(durable_slot_, spare)).reset();
@@ -205,7 +202,7 @@ bool LocalPosition::wake_renewer() {
   return true;
 }
 
-// A file at rest has two equal copies, which every release reads alike.
+// A file at rest has two equal copies, so one may be damaged.
 void LocalPosition::close() noexcept {
   std::unique_ptr<Renewer> renewer;  // waits for its task after the lock is released
   const std::lock_guard lock(mutex_);
