@@ -100,6 +100,14 @@ class Make(Project):
         self.assertIn("FaultyStorage", self.call("nm", "varve.o"))
         self.assertNotIn("FaultyStorage", self.call("nm", "orders-app"))
 
+    def test_the_first_program_links_no_feature(self):
+        compiled = self.call("nm", "--demangle", "varve.o")
+        linked = self.call("nm", "--demangle", "orders-app")
+        for name in ("Cleaner Compactor KeyMap KeyGuard KeyScan JournalMember JournalStore "
+                     "RingWriter AsyncAppends CompletionQueue Replica ReplicaWriter").split():
+            self.assertTrue(f"detail::{name}::" in compiled, f"{name} does not exist")
+            self.assertFalse(f"detail::{name}::" in linked, f"{name} is linked")
+
     def test_vector_instructions_are_chosen_at_run_time(self):
         self.check_vector_instructions("orders-app")
 
