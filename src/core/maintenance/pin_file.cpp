@@ -30,7 +30,7 @@ constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
 constexpr std::size_t reader_slot_bytes = 4096;
 constexpr std::uint32_t commit_revision = 1;
-// Replaces the first byte of the magic, so that earlier releases skip the copy.
+// Replaces the first byte of the magic, so that the copy is no longer valid.
 constexpr std::array retired_mark{std::byte{'v'}};
 
 struct PinCopy {

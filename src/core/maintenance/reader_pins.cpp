@@ -43,8 +43,7 @@ Result<Manifest> manifest_for_pins(StorageBackend& storage, LogId log) {
 }
 
 // Only the writer changes PINS. A reader removes one of those pins by overriding it with this one,
-// which every release's retention takes for expired. An older release that sets the name again
-// keeps the expiry, so that must be long.
+// which retention takes for expired. Its time and expiry are part of the format.
 NamedPin removal_of(std::string_view name) {
   constexpr std::chrono::milliseconds century = std::chrono::days(36'500);
   return {.name = std::string(name), .updated = Timestamp(-century), .expire_after = century};

@@ -13,7 +13,7 @@ namespace varve::inline v0::detail {
 namespace {
 
 constexpr std::uint32_t image_version = 1;
-// Of the parts of a checkpoint. A release that would ignore them refuses the first.
+// Of the parts of a checkpoint.
 constexpr std::uint32_t image_checkpoint_version = 2;
 constexpr std::uint32_t image_flag_first = 1;
 constexpr std::uint32_t image_flag_last = 2;

@@ -1,9 +1,8 @@
 // The writer's lock on a directory of files.
 //
-// It has two parts. The write lock on the file LOCK decides between writers and is all that
-// version 0.1 knows. A read lock on the directory marks the writer's presence, so that deleting
-// LOCK does not let a second writer in. The length of the write lock tells readers whether the
-// writer has recovered the log.
+// It has two parts. The write lock on the file LOCK decides between writers. A read lock on the
+// directory marks the writer's presence, so that deleting LOCK does not let a second writer in. The
+// length of the write lock tells readers whether the writer has recovered the log.
 #pragma once
 
 #include <memory>

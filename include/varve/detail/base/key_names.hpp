@@ -1,5 +1,5 @@
 // The keys that a log or an archive has used. Each is the name of an empty file or object, its
-// marker, so the list cannot be torn and earlier releases ignore it.
+// marker, so the list cannot be torn.
 #pragma once
 
 #include <algorithm>

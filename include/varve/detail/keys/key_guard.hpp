@@ -131,7 +131,7 @@ class KeyGuard {
 
   mutable std::mutex mutex_;
   Result<void> verdict_{};
-  KeyNames found_;  // of what the trial has decrypted: release 0.2 listed no keys
+  KeyNames found_;  // of what the trial has decrypted: a stored log may list no keys
   std::atomic<bool> refuses_{false};
   std::atomic<bool> verifying_{false};
 };

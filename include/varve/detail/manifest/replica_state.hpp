@@ -119,7 +119,7 @@ inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend
   const ReplicaLayout& layout = wide ? wide_layout : narrow_layout;
   VARVE_TRY_ASSIGN(auto file, storage.open(replica_name, OpenMode::create));
   VARVE_TRY(file->allocate(layout.file_bytes));
-  // A release that knows only version 1 finds this and reports the version, not damage.
+  // The version is also where version 1 has its first copy, so that every reader finds it.
   if (wide) VARVE_TRY(file->write_at({first_copy}, encode_copy(layout.version, 0, {})));
   auto made = std::unique_ptr<ReplicaState>(new ReplicaState(storage, std::move(file), layout));
   // One sync serves both copies, because no manifest refers to the file yet.
@@ -204,7 +204,7 @@ inline Result<void> ReplicaState::map() {
   const auto unheard_of = std::chrono::system_clock::now().time_since_epoch().count();
   shown_ = shown.value_or(Shown{.cuts = static_cast<std::uint64_t>(unheard_of)});
   show();
-  // An earlier release changes `cuts` and not this, so what it has truncated is not taken for lost.
+  // It counts only with the `cuts` that it was stored with, so a truncation is not taken for a loss.
   const std::byte* const synced = mapping_->data() + synced_index_at;
   if (checksum({synced, 8}, shown_.cuts) == load_le<std::uint64_t>(synced + 8))
     synced_index_ = load_le<std::uint64_t>(synced);

@@ -70,8 +70,7 @@ inline Manifest new_manifest(const Options& options) {
   Manifest manifest;
   manifest.log = {random_bits(options.environment.get()), random_bits(options.environment.get())};
   manifest.clean = true;
-  // A replica's next manifest changes two flags. Counting both keeps its files byte for byte those
-  // of releases that stored a manifest for each.
+  // A replica's next manifest changes two flags. The format counts a generation for each.
   if (options.replicator) ++manifest.generation;
   manifest.start_offset = manifest.next_offset = options.first_offset.value;
   manifest.epochs = {{1, options.first_offset.value}};

@@ -59,7 +59,7 @@ inline Result<Bytes> encrypt_body(const Cipher& cipher, Bytes body, std::vector<
   return encrypt_body(cipher, body.first(compressed_prefix_bytes), data, out);
 }
 
-// An application of release 0.1 may have a codec with that id.
+// Stored data may have that id for an application's own codec.
 inline bool is_encrypted(Bytes compressed_body, Codecs codecs) noexcept {
   return !compressed_body.empty() &&
          compressed_body[0] == static_cast<std::byte>(encrypted_codec) &&
