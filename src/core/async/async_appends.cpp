@@ -13,24 +13,10 @@ AsyncAppends::AsyncAppends(LogImpl& log)
       shares_syncs_(!core_.replicated && log.appender->flusher().member() != nullptr),
       queue_(
           core_, log.appender->flusher(), log.queued,
-          [this](Request& one, std::span<const Record> records) { write_request(one, records); }) {}
-
-Result<void> AsyncAppends::add(const MeasuredBatch& batch, Requests& request) {
-  VARVE_TRY(start_task());
-  const std::lock_guard lock(adding_);
-  VARVE_TRY_ASSIGN(const bool needs_run, queue_.add(batch, request));
-  if (needs_run) core_.tasks.wake(Work::complete);
-  return {};
-}
-
-void AsyncAppends::add_submission(OffsetRange offsets, Requests& request) noexcept {
-  if (queue_.add_submission(offsets, request)) core_.tasks.wake(Work::complete);
-}
-
-Result<void> AsyncAppends::add_sync(Offset end, Requests& request) {
-  VARVE_TRY_ASSIGN(const bool needs_run, queue_.add_sync(end, request));
-  if (needs_run) core_.tasks.wake(Work::complete);
-  return {};
+          [this](Request& one, std::span<const Record> records) { write_request(one, records); }) {
+  // A task of its own, so that acknowledgements do not wait for retention or for a manifest update.
+  // It shares the thread of Work::maintain, without which the log does not open.
+  (void)core_.tasks.start(Work::complete, [this](Deadline& next) { next = take_turn(); });
 }
 
 void AsyncAppends::write() noexcept {
@@ -39,14 +25,8 @@ void AsyncAppends::write() noexcept {
 }
 
 void AsyncAppends::write_request(Request& request, std::span<const Record> records) noexcept {
-  const std::error_code no_memory = std::make_error_code(std::errc::not_enough_memory);
-  if (core_.replicated) {
-    Result<void> proposed = Error(no_memory);
-    (void)guarded([&] { proposed = propose(request, records); });
-    if (!proposed) finish_proposal(request, std::move(proposed).error());
-    return;
-  }
-  Result<OffsetRange> range = Error(no_memory);
+  if (core_.replicated) return propose(request, records);
+  Result<OffsetRange> range = Error(std::make_error_code(std::errc::not_enough_memory));
   AppendOptions options = request.options();
   const bool held = std::exchange(options.ack, Ack::os) != Ack::os;  // the queue syncs
   (void)guarded([&] { range = log_.append(records, options, held); });
@@ -64,18 +44,9 @@ Result<void> AsyncAppends::tick() {
 
 void AsyncAppends::close(CloseStep step) {
   if (step == CloseStep::refuse) return queue_.close();
-  if (step == CloseStep::drain) stop_task();
+  // An observer may have called exit() during a write, which the task waits for.
+  if (!queue_.writes_here()) core_.tasks.stop(Work::complete);
   queue_.run();  // twice, because submit() is accepted until the appender closes
-}
-
-// ---- the task ----------------------------------------------------------------------------------
-
-// A task of its own, so that acknowledgements do not wait for retention or for a manifest update.
-Result<void> AsyncAppends::start_task() {
-  if (has_task_.load()) return {};
-  VARVE_TRY(core_.tasks.start(Work::complete, [this](Deadline& next) { next = take_turn(); }));
-  has_task_.store(true);
-  return {};
 }
 
 // With a journal, the task syncs in its next turn, after all other ready logs have written. The
@@ -91,20 +62,14 @@ Deadline AsyncAppends::take_turn() noexcept {
   return std::nullopt;
 }
 
-void AsyncAppends::stop_task() noexcept {
-  if (queue_.writes_here()) return;  // an observer has called exit(); the task waits for it
-  { const std::lock_guard in_progress(adding_); }
-  core_.tasks.stop(Work::complete);
-}
-
-// ---- replicas ----------------------------------------------------------------------------------
-
-Result<void> AsyncAppends::propose(Request& request, std::span<const Record> records) {
-  return log_.replica->propose(records, request.options(),
-                               [this, &request](const Result<OffsetRange>& range) {
-                                 if (!guarded([&] { finish_proposal(request, range); }))
-                                   finish_proposal(request, Error(range.error().code()));
-                               });
+void AsyncAppends::propose(Request& request, std::span<const Record> records) noexcept {
+  const auto done = [this, &request](const Result<OffsetRange>& range) {
+    if (!guarded([&] { finish_proposal(request, range); }))
+      finish_proposal(request, Error(range.error().code()));
+  };
+  Result<void> proposed = Error(std::make_error_code(std::errc::not_enough_memory));
+  (void)guarded([&] { proposed = log_.replica->propose(records, request.options(), done); });
+  if (!proposed) finish_proposal(request, std::move(proposed).error());
 }
 
 // May run on the replicator's thread.

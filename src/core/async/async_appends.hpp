@@ -2,8 +2,6 @@
 // a background task.
 #pragma once
 
-#include <atomic>
-#include <mutex>
 #include <span>
 
 #include "log/log_impl.hpp"
@@ -11,7 +9,7 @@
 
 namespace varve::inline v0::detail {
 
-// Thread-safe. The task starts with the first request.
+// Thread-safe.
 class AsyncAppends final : public AppendQueue {
  public:
   using Request = CompletionQueue::Request;
@@ -19,16 +17,6 @@ class AsyncAppends final : public AppendQueue {
   static constexpr Slot slot = Slot::async;
 
   explicit AsyncAppends(LogImpl& log);
-
-  // Queues a call of append_async. See CompletionQueue::add.
-  Result<void> add(const MeasuredBatch& batch, Requests& request);
-
-  // Queues a call of submit. The caller runs start_task() before it appends, because that may fail.
-  Result<void> start_task();
-  void add_submission(OffsetRange offsets, Requests& request) noexcept;
-
-  // Queues a call of sync_async, also after start_task(). See CompletionQueue::add_sync.
-  Result<void> add_sync(Offset end, Requests& request);
 
   CompletionQueue& queue() noexcept { return queue_; }
 
@@ -40,17 +28,16 @@ class AsyncAppends final : public AppendQueue {
 
  private:
   Deadline take_turn() noexcept;
-  void stop_task() noexcept;
   void write_request(Request& request, std::span<const Record> records) noexcept;
-  Result<void> propose(Request& request, std::span<const Record> records);
+  void propose(Request& request, std::span<const Record> records) noexcept;
   void finish_proposal(Request& request, Result<OffsetRange> range) noexcept;
 
   LogImpl& log_;
   LogCore& core_;
   const bool shares_syncs_;
   CompletionQueue queue_;
-  std::atomic<bool> has_task_{false};
-  std::mutex adding_;  // makes a handler that destroys the log wait for add()
+};
+std::mutex adding_;  // makes a handler that destroys the log wait for add()
 };
 
 }  // namespace varve::inline v0::detail

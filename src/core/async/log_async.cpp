@@ -23,7 +23,6 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
   const std::lock_guard submitting(log.control);
   VARVE_TRY(log.check_open());
   VARVE_TRY_ASSIGN(AsyncAppends* const async, log.features.attach<AsyncAppends>(log));
-  if (!request.empty()) VARVE_TRY(async->start_task());
   OffsetRange offsets{expected_end, expected_end};
   // Also after an exception, the batches that were appended must get their sync.
   Result<void> appended = Error(std::make_error_code(std::errc::not_enough_memory));
@@ -36,7 +35,7 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
   if (request.empty() || offsets.empty()) return appended;
   // The batches before a failed one are synced too, but the handler is not called.
   if (appended) request.front().done.swap(done);
-  async->add_submission(offsets, request);
+  async->queue().add_submission(offsets, request);
   return appended;
 }
 
@@ -68,7 +67,7 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
         VARVE_TRY(log.appender->check_open());
         for (;;) {
           if (waits) VARVE_TRY(log.await_room_to_queue(records, deadline));
-          const auto added = async->add(batch, request);
+          const auto added = async->queue().add(batch, request);
           if (added) return OffsetRange{};
           if (!waits || added.error().code() != std::errc::resource_unavailable_try_again ||
               (deadline && std::chrono::steady_clock::now() >= *deadline))
@@ -121,8 +120,7 @@ Result<void> sync_async(Log& log, SyncHandler done) {
   const std::lock_guard submitting(impl.control);
   VARVE_TRY(impl.appender->check_open());
   VARVE_TRY_ASSIGN(AsyncAppends* const async, impl.features.attach<AsyncAppends>(impl));
-  VARVE_TRY(async->start_task());
-  return async->add_sync({impl.core->marks.end.load()}, request);
+  return async->queue().add_sync({impl.core->marks.end.load()}, request);
 }
 
 }  // namespace varve::inline v0

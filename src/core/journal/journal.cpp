@@ -7,7 +7,6 @@
 #include <set>
 #include <utility>
 
-#include "runtime/background_thread.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -106,15 +105,15 @@ struct Journal::Impl final : OpenJournal {
   }
 
   Result<void> start() {
-    if (store.options().background == Background::manual) return {};
-    VARVE_TRY_ASSIGN(thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
     due = std::chrono::steady_clock::now() + store.options().write_back_age;
-    task = thread->add([this]() -> Deadline {
-      if (std::chrono::steady_clock::now() < due && !store.needs_write_back()) return due;
-      (void)guarded([&] { report(write_back()); });
-      return due = std::chrono::steady_clock::now() + store.options().write_back_age;
-    });
-    task->notify();
+    VARVE_TRY(tasks.start(Work::maintain, [this](Deadline& next) {
+      if (std::chrono::steady_clock::now() >= due || store.needs_write_back()) {
+        (void)guarded([&] { report(write_back()); });
+        due = std::chrono::steady_clock::now() + store.options().write_back_age;
+      }
+      next = due;
+    }));
+    tasks.wake(Work::maintain);
     return {};
   }
 
@@ -146,19 +145,14 @@ struct Journal::Impl final : OpenJournal {
     }
   }
 
-  void wake() const noexcept {
-    if (task) task->notify();
-  }
-
   JournalStore store;
-  SharedFlush shared{store, [this] { wake(); }};
+  SharedFlush shared{store, [this] { tasks.wake(Work::maintain); }};
   const std::uint32_t process = process_generation();
   std::mutex writing_back;
   std::set<std::uint64_t> warned_of;  // under writing_back
   std::atomic<bool> closed{false};
   std::chrono::steady_clock::time_point due{};
-  std::shared_ptr<BackgroundThread> thread;
-  std::unique_ptr<BackgroundThread::Registration> task;  // last, so that it ends first
+  Tasks tasks{store.options().background};  // last, so that it ends first
 };
 
 Result<std::shared_ptr<Journal>> Journal::open(const std::filesystem::path& directory,
@@ -192,7 +186,7 @@ Journal::~Journal() {
     [[maybe_unused]] const Impl* const kept = impl_.release();
     return;
   }
-  if (impl_->task && impl_->task->runs_here())
+  if (impl_->tasks.runs_here())
     dispose_later(impl_, [](Impl& journal) { (void)journal.close(); });
   else
     (void)guarded([&] { (void)close(); });

@@ -199,6 +199,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
                                                 : recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
   core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  core->tasks.keep_alive(in_use);
 
   std::shared_ptr<SegmentWriter> active;
   if (recovered.active) {
@@ -245,7 +246,6 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
 
 Result<void> Log::Impl::start_tasks() {
   Tasks& tasks = core->tasks;
-  tasks.keep_alive(in_use);
   if (core->options.compaction) VARVE_TRY(core->options.compaction->attach({*this}));
   if (!tasks.has_threads()) return {};
   add_close_idle();

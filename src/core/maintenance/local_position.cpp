@@ -1,7 +1,6 @@
 #include "maintenance/local_position.hpp"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "maintenance/reader_pins.hpp"
@@ -33,10 +32,12 @@ LocalPosition::LocalPosition(std::shared_ptr<LogCore> core, std::string_view nam
       name_(name),
       file_name_(reader_pin_file(name)),
       options_{options.expire_after},
-      ack_(options.ack) {}
-
-// Only a forked child destroys it without close(), and the thread is then its parent's.
-LocalPosition::~LocalPosition() { std::ignore = renewer_.release(); }
+      ack_(options.ack) {
+  renewer_.add(Work::maintain, [this](Deadline& /*next*/) {
+    const std::lock_guard lock(mutex_);
+    renew_if_due();
+  });
+}
 
 Result<void> LocalPosition::resume(const NamedPin& pin, Epoch epoch) {
   const std::lock_guard lock(mutex_);
@@ -165,12 +166,12 @@ Deadline LocalPosition::tend() noexcept {
   if (!lock.owns_lock()) return next;  // a commit is running
   if (closed_ || core_->closed.load()) return std::nullopt;
   (void)guarded([&] {
-    if (is_renewal_due() && !wake_renewer()) renew_if_due();
+    if (is_renewal_due() && !renewer_.wake(Work::maintain)) renew_if_due();
   });
   return next;
 }
 
-// These three need mutex_.
+// These two need mutex_.
 bool LocalPosition::is_renewal_due() const {
   const milliseconds age = age_of(durable_, now());
   const milliseconds renewal = renewal_interval(durable_.pin);
@@ -184,29 +185,9 @@ void LocalPosition::renew_if_due() {
   (void)move_to(latest_.pin.offset, Epoch{static_cast<std::uint32_t>(latest_.epoch)}, Ack::disk);
 }
 
-// An event loop must not wait for the sync, and neither must the watches of other logs.
-bool LocalPosition::wake_renewer() {
-  if (core_->options.background == Background::manual) return false;
-  if (!renewer_) {
-    auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
-    if (!thread) return false;
-    auto renewer = std::make_unique<Renewer>(Renewer{*std::move(thread)});
-    renewer->task = renewer->thread->add([this] {
-      const std::lock_guard lock(mutex_);
-      (void)guarded([&] { renew_if_due(); });
-      return Deadline();
-    });
-    renewer_ = std::move(renewer);
-  }
-  renewer_->task->notify();
-  return true;
-}
-
 // A file at rest has two equal copies, so one may be damaged.
 void LocalPosition::close() noexcept {
-  std::unique_ptr<Renewer> renewer;  // waits for its task after the lock is released
-  const std::lock_guard lock(mutex_);
-  renewer = std::move(renewer_);
+  std::unique_lock lock(mutex_);
   closed_ = true;
   (void)guarded([&] {
     if (slots_[0] == slots_[1] || core_->failure.happened()) return;
@@ -214,6 +195,8 @@ void LocalPosition::close() noexcept {
     if (file.has_value() && *file && write_both(**file)) core_->position_moved(latest_.pin.offset);
   });
   kept_file_.reset();
+  lock.unlock();
+  renewer_.end();
 }
 
 Timestamp LocalPosition::now() const {

@@ -16,7 +16,6 @@
 #include <string_view>
 
 #include "maintenance/pin_file.hpp"
-#include "runtime/background_thread.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/named_reader.hpp"
 
@@ -27,7 +26,6 @@ class LocalPosition final : public ReaderPosition {
  public:
   LocalPosition(std::shared_ptr<LogCore> core, std::string_view name,
                 const NamedReaderOptions& options);
-  ~LocalPosition() override;
 
   // Continues from the stored `pin`, and completes what its last user has left unsynced.
   Result<void> resume(const NamedPin& pin, Epoch epoch);
@@ -37,14 +35,8 @@ class LocalPosition final : public ReaderPosition {
   void close() noexcept override;
 
  private:
-  struct Renewer {
-    std::shared_ptr<BackgroundThread> thread{};
-    std::unique_ptr<BackgroundThread::Registration> task{};
-  };
-
   bool is_renewal_due() const;
   void renew_if_due();
-  bool wake_renewer();
   Result<void> move_to(Offset offset, Epoch epoch, Ack ack);
   Result<bool> try_advance(Offset offset, Epoch epoch, Ack ack);
   Result<void> rewrite(Offset offset, Epoch epoch);
@@ -70,7 +62,8 @@ class LocalPosition final : public ReaderPosition {
   ReaderSlots slots_{};                    // what the file holds; both are empty if that is unknown
   std::optional<ReaderFile> kept_file_{};  // from an unsynced commit until the next
   bool closed_ = false;
-  std::unique_ptr<Renewer> renewer_{};  // from the first renewal until close()
+  // An event loop must not wait for a renewal's sync, and neither must the watches of other logs.
+  Tasks renewer_{core_->options.background};
 };
 
 }  // namespace varve::inline v0::detail

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "runtime/background_thread.hpp"
@@ -53,12 +54,17 @@ Tasks::Tasks(Background background)
       process_(process_generation()),
       state_(has_threads_ ? std::make_unique<State>() : nullptr) {}
 
-Tasks::~Tasks() { end(); }
+Tasks::~Tasks() {
+  if (process_ == process_generation())
+    end();
+  else
+    std::ignore = state_.release();  // whose threads are not here
+}
 
 void Tasks::add(Work work, Run run) {
   if (!has_threads_) return;
   const std::lock_guard lock(mutex_);
-  if (Run& defined = state_->task(work).run; !defined) defined = std::move(run);
+  state_->task(work).run = std::move(run);
 }
 
 Result<void> Tasks::start(Work work, Run run) {

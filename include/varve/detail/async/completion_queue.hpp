@@ -63,9 +63,9 @@ class CompletionQueue {
                   Write write)
       : core_(core), flusher_(flusher), write_(std::move(write)), unfinished_(unfinished) {}
 
-  // Copies the records and takes the one element of `request`. Returns whether the caller must
-  // schedule a run, or EAGAIN if the queue holds records and would exceed Options::async_bytes_max.
-  Result<bool> add(const MeasuredBatch& batch, Requests& request) {
+  // Copies the records and takes the one element of `request`. Wakes Work::complete, which must
+  // call run() or step(). Returns EAGAIN if the queue holds records and would exceed Options::async_bytes_max.
+  Result<void> add(const MeasuredBatch& batch, Requests& request) {
     Request& one = request.front();
     one.count = batch.records.size();
     one.bytes = sizeof(Request) + batch.bytes;
@@ -81,26 +81,28 @@ class CompletionQueue {
     one.number = ++last_number_;
     ++unfinished_;
     gathering_.arrive();
-    return push(request);
+    push(request);
+    return {};
   }
 
   // Like add(), for a request whose records are in the log at `offsets`. No limit applies, and a
   // closed queue accepts it too.
-  bool add_submission(OffsetRange offsets, Requests& request) noexcept {
+  void add_submission(OffsetRange offsets, Requests& request) noexcept {
     request.front().result = offsets;
     const std::lock_guard lock(mutex_);
-    return push(request);
+    push(request);
   }
 
   // Like add(), for a request that only waits until the log is durable up to `end`.
-  Result<bool> add_sync(Offset end, Requests& request) {
+  Result<void> add_sync(Offset end, Requests& request) {
     Request& one = request.front();
     one.bytes = sizeof(Request);
     one.result = OffsetRange{end, end};
     const std::lock_guard lock(mutex_);
     if (!has_room_for(one)) return full(one);
     sync_bytes_ += one.bytes;
-    return push(request);
+    push(request);
+    return {};
   }
 
   // Makes add() fail with Errc::closed.
@@ -196,11 +198,12 @@ class CompletionQueue {
     std::size_t missing = 0;
   };
 
-  // Under mutex_. A run is already scheduled if another request is waiting.
-  bool push(Requests& request) noexcept {
+  // Under mutex_, so a handler that destroys the log waits for this. A run is already scheduled if
+  // another request is waiting.
+  void push(Requests& request) noexcept {
     waiting_.splice(waiting_.end(), request);
     ++new_count_;
-    return waiting_.size() == 1;
+    if (waiting_.size() == 1) core_.tasks.wake(Work::complete);
   }
 
   // Syncs count separately, so that a caller can always ask for the sync of a full queue.

@@ -1,4 +1,5 @@
-// Tasks: the background work of one log, on the threads that all logs of the process share.
+// Tasks: the background work of a log, a journal or a named reader, on the threads that all of them
+// share.
 #pragma once
 
 #include <cstdint>
@@ -42,8 +43,8 @@ class VARVE_EXPORT Tasks {
   // Each run locks `owner`, because a callback may destroy the Log. Call it before add().
   void keep_alive(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
 
-  // Defines a task, which gets its thread at its first wake(). Does nothing if the task was
-  // defined or stopped before.
+  // Defines a task, which gets its thread at its first wake(). It has no effect on a task that
+  // has its thread already, or is stopped.
   void add(Work work, Run run);
 
   // The same for a task that the log cannot do without: it gets its thread now, or this fails.
@@ -60,7 +61,7 @@ class VARVE_EXPORT Tasks {
   void stop(Work work) noexcept;
   void stop_before(Work work) noexcept;
 
-  // Stops all tasks and releases the threads. No task of this log may call it.
+  // Stops all tasks and releases the threads. None of these tasks may call it.
   void end() noexcept;
 
  private:
@@ -70,7 +71,7 @@ class VARVE_EXPORT Tasks {
   const std::uint32_t process_;
   std::weak_ptr<void> owner_;
   mutable std::mutex mutex_;  // taken after all other locks of the log
-  const std::unique_ptr<State> state_;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace varve::inline v0::detail
