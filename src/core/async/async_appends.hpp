@@ -37,7 +37,5 @@ class AsyncAppends final : public AppendQueue {
   const bool shares_syncs_;
   CompletionQueue queue_;
 };
-std::mutex adding_;  // makes a handler that destroys the log wait for add()
-};
 
 }  // namespace varve::inline v0::detail
