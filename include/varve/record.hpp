@@ -45,13 +45,14 @@ class HeadersView {
     using reference = Header;
 
     Iterator() = default;
-    Iterator(std::uint32_t left, Bytes encoded) : left_(left), encoded_(encoded) { decode(); }
+    Iterator(std::uint32_t left, Bytes encoded) : left_(left), encoded_(encoded) {
+      if (left_ != 0) decode();
+    }
 
     Header operator*() const noexcept { return header_; }
     const Header* operator->() const noexcept { return &header_; }
     Iterator& operator++() {
-      --left_;
-      decode();
+      if (--left_ != 0) decode();
       return *this;
     }
     Iterator operator++(int) {
@@ -68,23 +69,13 @@ class HeadersView {
     // value. The bytes were checked when the record was taken from storage, but a medium that fails
     // afterwards makes zeros of them: then the headers end.
     void decode() {
-      if (left_ == 0) return;
-      header_ = {};
-      const auto name = take();
-      const auto value_size = detail::take_varint(encoded_);
-      if (!name || !value_size) return end();
-      header_.name = text(*name);
-      if (*value_size == 0) return;
-      header_.value = detail::take_bytes(encoded_, *value_size - 1);
-      if (!header_.value) end();
-    }
-
-    std::optional<Bytes> take() {
-      const auto size = detail::take_varint(encoded_);
-      return size ? detail::take_bytes(encoded_, *size) : std::nullopt;
-    }
-
-    void end() {
+      detail::FieldReader fields(encoded_);
+      header_.name = text(fields.take(fields.number()));
+      header_.value.reset();
+      if (const std::uint64_t size = fields.number(); size != 0)
+        header_.value.emplace(fields.take(size - 1));
+      encoded_ = fields.rest();
+      if (fields.good()) return;
       left_ = 0;
       header_ = {};
     }

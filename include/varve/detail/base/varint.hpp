@@ -35,10 +35,12 @@ struct Varint {
   std::size_t size = 0;  // 0: there is no number of at most 64 bits
 };
 
-// By value and out of line, so that the callers of take_varint() keep their bytes in registers.
+// By value and out of line, so that its callers keep their bytes in registers.
 [[gnu::noinline]] inline Varint peek_varint(Bytes in) noexcept {
   std::uint64_t value = 0;
-  for (std::size_t i = 0; i < in.size() && i < varint_bytes_max; ++i) {
+#pragma GCC unroll 10
+  for (std::size_t i = 0; i < varint_bytes_max; ++i) {
+    if (i == in.size()) break;
     const auto byte = static_cast<std::uint64_t>(in[i]);
     if (i == varint_bytes_max - 1 && byte > 1) break;
     value |= (byte & 0x7F) << (7 * i);
@@ -47,13 +49,47 @@ struct Varint {
   return {};
 }
 
+// Takes numbers and bytes off the front of its input, for the loops of a scan. After a failure its
+// results mean nothing, but they stay within the input.
+class FieldReader {
+ public:
+  explicit FieldReader(Bytes in) noexcept : at_(in.data()), end_(in.data() + in.size()) {}
+
+  bool good() const noexcept { return good_; }
+  Bytes rest() const noexcept { return {at_, end_}; }
+
+  [[gnu::always_inline]] std::uint64_t number() noexcept {
+    if (at_ != end_ && *at_ < std::byte{0x80}) [[likely]]
+      return static_cast<std::uint64_t>(*at_++);
+    const Varint found = peek_varint(rest());
+    if (found.size == 0) good_ = false;
+    at_ += found.size;
+    return found.value;
+  }
+
+  [[gnu::always_inline]] Bytes take(std::uint64_t size) noexcept {
+    if (size > rest().size()) [[unlikely]] {
+      good_ = false;
+      return {};
+    }
+    const Bytes taken(at_, static_cast<std::size_t>(size));
+    at_ += size;
+    return taken;
+  }
+
+ private:
+  const std::byte* at_;
+  const std::byte* end_;
+  bool good_ = true;
+};
+
 // Takes a number off the front of `in`, or nullopt when there is none of at most 64 bits.
-[[gnu::always_inline]] inline std::optional<std::uint64_t> take_varint(Bytes& in) noexcept {
-  const bool is_short = !in.empty() && in[0] < std::byte{0x80};  // nearly all of them
-  const Varint found = is_short ? Varint{static_cast<std::uint64_t>(in[0]), 1} : peek_varint(in);
-  if (found.size == 0) return std::nullopt;
-  in = in.subspan(found.size);
-  return found.value;
+inline std::optional<std::uint64_t> take_varint(Bytes& in) noexcept {
+  FieldReader fields(in);
+  const std::uint64_t value = fields.number();
+  if (!fields.good()) return std::nullopt;
+  in = fields.rest();
+  return value;
 }
 
 // Takes `size` bytes off the front of `in`, or nullopt when it has fewer.

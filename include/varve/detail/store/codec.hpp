@@ -87,13 +87,12 @@ inline std::byte* encode_record(std::byte* out, const Record& record, const Reco
 
 // Whether `encoded` is exactly `count` headers.
 inline bool valid_headers(Bytes encoded, std::uint64_t count) noexcept {
-  for (std::uint64_t i = 0; i < count; ++i) {
-    const auto name = take_varint(encoded);
-    if (!name || !take_bytes(encoded, *name)) return false;
-    const auto value = take_varint(encoded);
-    if (!value || (*value != 0 && !take_bytes(encoded, *value - 1))) return false;
+  FieldReader fields(encoded);
+  for (std::uint64_t i = 0; i < count && fields.good(); ++i) {
+    fields.take(fields.number());
+    if (const std::uint64_t value = fields.number(); value != 0) fields.take(value - 1);
   }
-  return encoded.empty();
+  return fields.good() && fields.rest().empty();
 }
 
 // What most records are: no headers, no time of its own, sizes below 16 KiB, not at the very end of
@@ -137,45 +136,33 @@ inline bool decode_plain_record(Bytes& in, RecordView& record) noexcept {
   return true;
 }
 
-// The number at the front of `in` if the record has that attribute, or else 0.
-[[gnu::always_inline]] inline std::optional<std::uint64_t> take_field(Bytes& in,
-                                                                      unsigned attribute) noexcept {
-  return attribute != 0 ? take_varint(in) : std::optional<std::uint64_t>(0);
-}
-
 // Like decode_record(), without its shortcut for plain records.
 inline bool decode_any_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
   if (in.empty()) return false;
   const auto attributes = static_cast<unsigned>(in[0]);
   if ((attributes & ~all_attributes) != 0) return false;
-  Bytes rest = in.subspan(1);
-  const auto delta = take_field(rest, attributes & has_timestamp);
-  if (!delta) return false;
-  const auto key_size = take_field(rest, attributes & has_key);
-  if (!key_size) return false;
-  const auto value_size = take_field(rest, attributes & has_value);
-  if (!value_size) return false;
-  const auto header_count = take_field(rest, attributes & has_headers);
-  if (!header_count) return false;
-  const auto header_bytes = take_field(rest, attributes & has_headers);
-  if (!header_bytes || *key_size > rest.size() || *value_size > rest.size() - *key_size ||
-      *header_bytes > rest.size() - *key_size - *value_size)
-    return false;
+  const auto has = [attributes](unsigned attribute) { return (attributes & attribute) != 0; };
+  FieldReader fields(in.subspan(1));
+  auto time_ms = static_cast<std::uint64_t>(frame_time_ms);
+  if (has(has_timestamp)) time_ms += static_cast<std::uint64_t>(unzigzag(fields.number()));
+  const std::uint64_t key_size = has(has_key) ? fields.number() : 0;
+  const std::uint64_t value_size = has(has_value) ? fields.number() : 0;
+  const std::uint64_t header_count = has(has_headers) ? fields.number() : 0;
+  const std::uint64_t header_bytes = has(has_headers) ? fields.number() : 0;
 
-  const std::byte* const key = rest.data();
-  const std::byte* const value = key + *key_size;
-  const Bytes headers(value + *value_size, static_cast<std::size_t>(*header_bytes));
-  if ((attributes & has_headers) != 0 && (*header_count == 0 || *header_count > *header_bytes ||
-                                          !valid_headers(headers, *header_count)))
-    return false;
-  record.timestamp = Timestamp(std::chrono::milliseconds(static_cast<std::int64_t>(
-      static_cast<std::uint64_t>(frame_time_ms) + static_cast<std::uint64_t>(unzigzag(*delta)))));
+  record.timestamp = Timestamp(std::chrono::milliseconds(static_cast<std::int64_t>(time_ms)));
   record.key.reset();
   record.value.reset();
-  if ((attributes & has_key) != 0) record.key.emplace(key, value);
-  if ((attributes & has_value) != 0) record.value.emplace(value, headers.data());
-  record.headers = HeadersView(static_cast<std::uint32_t>(*header_count), headers);
-  in = Bytes(headers.data() + headers.size(), rest.data() + rest.size());
+  record.headers = {};
+  if (has(has_key)) record.key.emplace(fields.take(key_size));
+  if (has(has_value)) record.value.emplace(fields.take(value_size));
+  if (has(has_headers)) {
+    const Bytes headers = fields.take(header_bytes);
+    if (header_count == 0 || !valid_headers(headers, header_count)) return false;
+    record.headers = HeadersView(static_cast<std::uint32_t>(header_count), headers);
+  }
+  if (!fields.good()) return false;
+  in = fields.rest();
   return true;
 }
 
