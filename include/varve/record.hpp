@@ -69,7 +69,7 @@ class HeadersView {
     // value. The bytes were checked when the record was taken from storage, but a medium that fails
     // afterwards makes zeros of them: then the headers end.
     void decode() {
-      detail::FieldReader fields(encoded_);
+      detail::FieldCursor fields(encoded_);
       header_.name = text(fields.take(fields.number()));
       header_.value.reset();
       if (const std::uint64_t size = fields.number(); size != 0)

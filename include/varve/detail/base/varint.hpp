@@ -51,9 +51,9 @@ struct Varint {
 
 // Takes numbers and bytes off the front of its input, for the loops of a scan. After a failure its
 // results mean nothing, but they stay within the input.
-class FieldReader {
+class FieldCursor {
  public:
-  explicit FieldReader(Bytes in) noexcept : at_(in.data()), end_(in.data() + in.size()) {}
+  explicit FieldCursor(Bytes in) noexcept : at_(in.data()), end_(in.data() + in.size()) {}
 
   bool good() const noexcept { return good_; }
   Bytes rest() const noexcept { return {at_, end_}; }
@@ -85,7 +85,7 @@ class FieldReader {
 
 // Takes a number off the front of `in`, or nullopt when there is none of at most 64 bits.
 inline std::optional<std::uint64_t> take_varint(Bytes& in) noexcept {
-  FieldReader fields(in);
+  FieldCursor fields(in);
   const std::uint64_t value = fields.number();
   if (!fields.good()) return std::nullopt;
   in = fields.rest();

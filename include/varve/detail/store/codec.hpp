@@ -87,7 +87,7 @@ inline std::byte* encode_record(std::byte* out, const Record& record, const Reco
 
 // Whether `encoded` is exactly `count` headers.
 inline bool valid_headers(Bytes encoded, std::uint64_t count) noexcept {
-  FieldReader fields(encoded);
+  FieldCursor fields(encoded);
   for (std::uint64_t i = 0; i < count && fields.good(); ++i) {
     fields.take(fields.number());
     if (const std::uint64_t value = fields.number(); value != 0) fields.take(value - 1);
@@ -142,7 +142,7 @@ inline bool decode_any_record(Bytes& in, std::int64_t frame_time_ms, RecordView&
   const auto attributes = static_cast<unsigned>(in[0]);
   if ((attributes & ~all_attributes) != 0) return false;
   const auto has = [attributes](unsigned attribute) { return (attributes & attribute) != 0; };
-  FieldReader fields(in.subspan(1));
+  FieldCursor fields(in.subspan(1));
   auto time_ms = static_cast<std::uint64_t>(frame_time_ms);
   if (has(has_timestamp)) time_ms += static_cast<std::uint64_t>(unzigzag(fields.number()));
   const std::uint64_t key_size = has(has_key) ? fields.number() : 0;
