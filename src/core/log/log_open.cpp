@@ -213,7 +213,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->cleaned.store(recovered.manifest.cleaned_offset);
   if (core->options.cipher) VARVE_TRY(LogAccess{*this}.attach(*core->options.cipher));
 
-  versions.emplace(*core);
+  versions.emplace(*core, recovered.has_durable_names);
   const bool was_encrypted = recovered.manifest.encrypted;
   const bool encrypts = encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)

@@ -30,15 +30,19 @@ namespace varve::inline v0::detail {
 // The two files as they were read. Only the holder of the log's lock may write.
 class ManifestFiles {
  public:
-  explicit ManifestFiles(StorageBackend& storage) noexcept : storage_(storage) {}
+  // `has_durable_names`: this process has synced the directory since both files are in it.
+  explicit ManifestFiles(StorageBackend& storage, bool has_durable_names = false) noexcept
+      : storage_(storage), has_durable_names_(has_durable_names) {}
 
   // For writing. Creates MANIFEST.spare if it is missing.
   Result<void> open() {
     if (spare_file_) return {};
     VARVE_TRY_ASSIGN(main_file_, open_own(manifest_name));
     auto spare = open_own(manifest_spare_name);
-    if (!spare && is_missing(spare.error()))
+    if (!spare && is_missing(spare.error())) {
+      has_durable_names_ = false;
       spare = storage_.open(manifest_spare_name, OpenMode::create);
+    }
     VARVE_TRY_ASSIGN(spare_file_, std::move(spare));
     return {};
   }
@@ -287,6 +291,7 @@ class ManifestFiles {
   // The files may be new, or a copy that nobody has synced. A lack of descriptors keeps the sync from
   // starting; after any other error, names may be lost.
   Result<void> sync_names() noexcept {
+    if (has_durable_names_) return {};
     return keep_failure([&] {
       auto synced = storage_.sync_names();
       const bool began =
@@ -297,6 +302,7 @@ class ManifestFiles {
   }
 
   StorageBackend& storage_;
+  bool has_durable_names_;
   std::optional<Content> main_;
   std::array<Content, 2> slots_;
   std::uint64_t spare_bytes_ = 0;
@@ -337,9 +343,10 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
 
 // Durably replaces the manifest of a log, and may raise its generation. It needs no free space, and
 // takes one sync if the slots hold the old one. Errors are as above.
-inline Result<void> commit_manifest(StorageBackend& storage, Manifest& manifest) {
+inline Result<void> commit_manifest(StorageBackend& storage, Manifest& manifest,
+                                    bool has_durable_names = false) {
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
-  ManifestFiles files(storage);
+  ManifestFiles files(storage, has_durable_names);
   const auto opened = files.open();
   if (!opened && !is_missing(opened.error())) return opened.error();
   if (opened) VARVE_TRY(files.read(/*all_slots=*/true));

@@ -41,8 +41,9 @@ struct Recovered {
   std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
   // Reading: those before it that the manifest does not know as sealed.
   std::vector<TailSegment> sealed_tail{};
-  bool was_idle = false;        // writing: `active` ends in a header that proves it durable
-  bool has_value_file = false;  // writing
+  bool was_idle = false;           // writing: `active` ends in a header that proves it durable
+  bool has_value_file = false;     // writing
+  bool has_durable_names = false;  // writing: see ManifestFiles
 };
 
 // Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
@@ -217,7 +218,9 @@ inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
 inline Result<Recovered> create_log(StorageBackend& storage, const Options& options) {
   Recovered recovered;
   recovered.manifest = new_manifest(options);
+  VARVE_TRY(storage.open(manifest_spare_name, OpenMode::create));  // one sync serves both names
   VARVE_TRY(store_manifest(storage, recovered.manifest));
+  recovered.has_durable_names = true;
   recovered.end.next_offset = recovered.durable_offset = recovered.manifest.next_offset;
   return recovered;
 }
@@ -420,6 +423,7 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
     sealed.pop_back();
   } else {
     VARVE_TRY(store_recovered(storage, recovered.manifest, found.tail));
+    recovered.has_durable_names = true;
   }
   for (const TailSegment* segment : sealed) tidy(storage, recovered.manifest.log, *segment);
   remove_stray_indexes(storage, recovered.manifest, found.inventory);

@@ -45,9 +45,12 @@ inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept
 // Thread-safe.
 class VersionSet {
  public:
-  // `log` has its recovered version, and outlives this.
-  explicit VersionSet(LogCore& log)
-      : core(log), locks(log.locks), generation_(log.current.facts()->generation) {}
+  // `log` has its recovered version, and outlives this. See ManifestFiles for `has_durable_names`.
+  explicit VersionSet(LogCore& log, bool has_durable_names = false)
+      : core(log),
+        locks(log.locks),
+        has_durable_names_(has_durable_names),
+        generation_(log.current.facts()->generation) {}
 
   CurrentVersion::Pointer current() const { return core.current.get(); }
 
@@ -218,7 +221,7 @@ class VersionSet {
 
   Result<void> store(Manifest& manifest) VARVE_REQUIRES(locks.manifest) {
     manifest.generation = ++generation_;  // a failed write may have reached the disk too
-    auto stored = commit_manifest(*core.storage, manifest);
+    auto stored = commit_manifest(*core.storage, manifest, has_durable_names_);
     generation_ = manifest.generation;
     if (!stored) {
       if (!is_transient(stored.error())) core.fail(stored.error());
@@ -270,6 +273,7 @@ class VersionSet {
     return manifest_room(*version->facts, version->segments->sealed.size() + 2);
   }
 
+  const bool has_durable_names_;
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
   std::atomic<std::uint64_t> room_{slot_page_bytes};  // that rolls have reserved in each slot
