@@ -18,10 +18,8 @@ TEST_CASE("close: a reader with an old list does not change the last manifest", 
   std::optional<Reader> reader;
   std::future<Result<void>> closed;
   std::atomic<int> manifests_left{0};
-  std::atomic<bool> renamed{false};
   storage->on_call([&](StorageOp op, std::string_view name) {
-    if (op == StorageOp::rename && name == "MANIFEST.new") renamed = --manifests_left == 0;
-    if (op != StorageOp::sync_names || !renamed.exchange(false)) return;
+    if (op != StorageOp::sync || name != "MANIFEST.spare" || --manifests_left != 0) return;
     closed = std::async(std::launch::async, [&] { return log->close(); });
     CHECK(comes_true([&] { return !log->pins().has_value(); }));
     while (reader->advance()) {

@@ -37,7 +37,7 @@ TEST_CASE("backlog: recovery scans no more than the limit and one segment", "[lo
 TEST_CASE("backlog: appends wait for a slow disk", "[log][roll]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   storage->on_call([](StorageOp op, std::string_view name) {
-    if (op == StorageOp::rename && name.starts_with("MANIFEST"))
+    if (op == StorageOp::sync && name.starts_with("MANIFEST"))
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
   });
   Options options = small_log();

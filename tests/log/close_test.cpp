@@ -113,7 +113,7 @@ TEST_CASE("close: an error in it is answered, and the next opening recovers", "[
   REQUIRE(append_text(log, "last", {Ack::disk}));
   const auto values = read_values(log, {0});
   const StorageOp op =
-      GENERATE(StorageOp::open, StorageOp::write, StorageOp::rename, StorageOp::sync_names);
+      GENERATE(StorageOp::open, StorageOp::write, StorageOp::resize, StorageOp::sync);
   storage->inject({.ops = {op}, .times = ~std::uint64_t{0}});
   CHECK(!log.close());
   storage->clear_faults();

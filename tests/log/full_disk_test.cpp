@@ -7,8 +7,10 @@
 #include <vector>
 
 #include "support/comes_true.hpp"
+#include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/small_disk.hpp"
 
 namespace varve::test {
@@ -169,16 +171,41 @@ TEST_CASE("full disk: a replica's watch for room pauses after a refusal", "[log]
   CHECK(called.wait_for(30s) == std::future_status::ready);
 }
 
-TEST_CASE("full disk: a lost spare is back before appends fill the disk again", "[log][no_space]") {
+TEST_CASE("full disk: the manifest has room for segments that it does not list yet",
+          "[log][no_space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 8u << 20);
+  Log log = open_log(disk);
+  fill_segments(log, 80);
+  REQUIRE(log.sync());
+  disk->overdraw(64u << 20);
+  for (std::size_t i = 0; i < 20; ++i) CHECK(log.truncate_prefix(log.segments()[1].offsets.begin));
+}
+
+TEST_CASE("full disk: the manifest of a sparse copy gets its blocks when it opens",
+          "[log][no_space]") {
   const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 2u << 20);
-  Log log = open_log(disk, {.background = Background::manual});
-  REQUIRE(append_text(log, std::string(300'000, 'x')));
+  Log log = open_log(disk);
+  fill_segments(log, 3);
+  REQUIRE(log.close());
+  write_file(*disk, "MANIFEST.spare", std::vector<std::byte>(8192));  // all of it can be a hole
+  disk->make_sparse();
+  log = open_log(disk);
+  disk->overdraw(64u << 20);
+  CHECK(log.truncate_prefix(log.segments()[1].offsets.begin));
+}
+
+TEST_CASE("full disk: a log of release 0.5 opens and is trimmed", "[log][no_space]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage);
+  fill_segments(log, 4);
   REQUIRE(log.tick());
-  REQUIRE(disk->remove("MANIFEST.spare"));  // as if another program had taken its space
-  (void)log.tick();
-  disk->fill();
-  CHECK(disk->stat("MANIFEST.spare"));
-  CHECK(log.truncate_prefix(log.end_offset()));
+  if (GENERATE(false, true)) REQUIRE(log.close());
+  Files files = with_plain_manifest(copy_files(*storage));
+  if (GENERATE(false, true)) files["MANIFEST.spare"].resize(4096);  // a small one has none
+  const auto disk = std::make_shared<SmallDisk>(memory_with(files), 0);
+  Log opened = open_log(disk);
+  CHECK(opened.end_offset() == log.end_offset());
+  CHECK(opened.truncate_prefix(opened.segments()[1].offsets.begin));
 }
 
 TEST_CASE("full disk: a reader leaves an unfinished spare alone", "[log][no_space][pin]") {

@@ -12,6 +12,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/small_disk.hpp"
 #include "support/sweep.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -159,8 +160,8 @@ TEST_CASE("replica: the power may go while a cut is finished that a dead process
     for (int i = 0; i < 5; ++i) REQUIRE(append_text(log, "x"));
     REQUIRE(log.close());
     log = open_log(storage, replica.options());
-    storage->inject(
-        {.ops = {StorageOp::sync_names}});  // the manifest has its name, which is not durable
+    REQUIRE(replica.log().append(std::vector{control("listed")}));
+    storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST"});  // only the cache has it
     REQUIRE(!replica.log().truncate(2));
   }
   storage->clear_faults();
@@ -222,17 +223,14 @@ TEST_CASE("replica: what cannot be taken back for want of room can be later", "[
   }
 }
 
-TEST_CASE("replica: indexes make room for the manifest that takes entries back", "[log][replica]") {
-  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+TEST_CASE("replica: taking entries back needs no free space", "[log][replica]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 2u << 20);
   const LoneReplica replica;
-  Log log = open_log(storage, replica.options());
+  Log log = open_log(disk, replica.options());
   fill_segments(log, 3);
   REQUIRE(log.sync());
   REQUIRE(log.tick());
-  storage->inject({.ops = {StorageOp::write},
-                   .name = std::string(detail::manifest_name),
-                   .times = 2,
-                   .error = std::make_error_code(std::errc::no_space_on_device)});
+  disk->overdraw(64u << 20);
   SECTION("some") { CHECK(replica.log().truncate(3)); }
   SECTION("all") { CHECK(replica.log().restart({1000, {500}})); }
 }
@@ -243,18 +241,10 @@ TEST_CASE("replica: a full disk that had room again is forgotten", "[log][replic
   Log log = open_log(storage, replica.options());
   replica.replicator->agrees = false;
   const auto full = std::make_error_code(std::errc::no_space_on_device);
-  SECTION("when a segment was to be listed") {
-    for (int i = 0; i < 7; ++i) REQUIRE(append_text(log, "x"));
-    const std::uint64_t times = GENERATE(1U, 2U);  // the truncation's own flush tries again
-    storage->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .times = times, .error = full});
-    REQUIRE(log.sync());
-  }
-  SECTION("when entries were half taken back") {
-    for (int i = 0; i < 40; ++i) REQUIRE(append_text(log, std::string(900, 'x')));
-    REQUIRE(log.sync());
-    REQUIRE(log.tick());
-    storage->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .after = 1, .error = full});
-  }
+  for (int i = 0; i < 7; ++i) REQUIRE(append_text(log, "x"));
+  const std::uint64_t times = GENERATE(1U, 2U);  // the truncation's own flush tries again
+  storage->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .times = times, .error = full});
+  REQUIRE(log.sync());  // which cannot list the segment
   const std::uint64_t kept = replica.log().end().index - 5;
   const auto cut = replica.log().truncate(kept);
   INFO((cut ? std::string() : cut.error().message()));

@@ -17,6 +17,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/salvage.hpp"
 
@@ -246,8 +247,8 @@ TEST_CASE("pin: a forked child can let go of one whatever the log was about", "[
   fill_segments(log, 5);
   std::optional<Pin> pin = log.pin(log.end_offset()).value();
   int status = -1;
-  faulty->on_call([&](StorageOp op, std::string_view) {
-    if (op != StorageOp::rename || status != -1) return;
+  faulty->on_call([&](StorageOp op, std::string_view name) {
+    if (op != StorageOp::sync || name != "MANIFEST.spare" || status != -1) return;
     Child child([&](const PipeEnd&, const PipeEnd&) {
       ::alarm(60);
       pin->move_to({1'000'000});
@@ -401,7 +402,7 @@ TEST_CASE("retention: a failure of the disk is told and leaves the log whole", "
   }
   // An index that is not written, or a file that is not removed, is made good later; but not what
   // is decided: which segments are sealed, then which are forgotten.
-  for (const std::uint64_t decision : {0u, 1u}) {
+  for (const std::uint64_t decision : {0u, 2u}) {  // each is written to both slots
     Overfull ill(Clocked{});
     ill.faulty->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .after = decision});
     CHECK(fails_with(ill.log->tick(), std::make_error_code(std::errc::io_error), {"MANIFEST"}));
@@ -557,10 +558,9 @@ TEST_CASE("truncate: the manifest forgets epochs with their records", "[log][tru
   }
   const auto storage = memory_with(files);
   Log log = open_log(storage);
-  const std::uint64_t before = storage->stat("MANIFEST").value().size;
   REQUIRE(log.truncate_prefix(log.end_offset()));
   CHECK(log.epoch() == Epoch{31});
-  CHECK(storage->stat("MANIFEST").value().size < before - 29 * 16);
+  CHECK(detail::load_manifest(*storage).value().value().epochs.size() == 1);
 }
 
 TEST_CASE("retention: a file that cannot be removed does not keep the others", "[log][retention]") {

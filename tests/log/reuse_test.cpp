@@ -299,22 +299,6 @@ TEST_CASE("reuse: kept files count in the size limit", "[log][reuse]") {
   }
 }
 
-TEST_CASE("reuse: a full disk frees the kept files", "[log][reuse]") {
-  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
-  Log log = open_log(storage, reusing());
-  while (log.segments().size() < 3) append_until_roll(log);
-  drop_first(log);
-  drop_first(log);
-  REQUIRE(free_names(*storage).size() == 2);
-  storage->inject({.ops = {StorageOp::write},
-                   .name = "MANIFEST",
-                   .times = 1,
-                   .error = std::make_error_code(std::errc::no_space_on_device)});
-  REQUIRE(log.truncate_prefix(log.start_offset() + 1));
-  CHECK(free_names(*storage).empty());
-  CHECK(read_back(log).exact());
-}
-
 TEST_CASE("reuse: a replica's truncation blanks only its own entries", "[log][reuse]") {
   const auto storage = make_memory_storage();
   const LoneReplica replica;

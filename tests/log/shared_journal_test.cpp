@@ -117,7 +117,7 @@ TEST_CASE("journal: closed and idle logs do not need it", "[journal]") {
   }
   machine.cut_power();
   fs::remove_all(machine.path("journal"));
-  CHECK(read_file(machine.path("a") / "MANIFEST")[8] == 1);  // the version
+  CHECK(!has_lease(*machine.disk("a")));
   CHECK(journaled(Log::open(machine.path("a")).value()) == Values{"one"});
 }
 
@@ -126,10 +126,10 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   for (const char* name : {"a", "journal"})
     machine.disks[name] = std::make_shared<FaultyStorage>(make_memory_storage());
   REQUIRE(append_text(machine.join("a"), "one", {}));
-  // Kills the process while it closes the log, before the last sync of the directory.
+  // Kills the process while it closes the log, before the sync of its last manifest.
   std::map<std::string, Disk> killed;
-  machine.disk("a")->on_call([&](StorageOp op, std::string_view) {
-    if (op != StorageOp::sync_names) return;
+  machine.disk("a")->on_call([&](StorageOp op, std::string_view file) {
+    if (op != StorageOp::sync || file != "MANIFEST") return;
     for (const auto& [name, disk] : machine.disks)
       killed[name] = disk->copy_after_kill(make_memory_storage()).value();
   });
@@ -234,7 +234,8 @@ TEST_CASE("journal: it drops the records of a log that no longer needs them", "[
       REQUIRE(machine.journal->release(*machine.disk("a")));
   }
   SECTION("released with a damaged manifest") {
-    write_file(machine.path("a") / "MANIFEST", "damaged");
+    for (const char* name : {"MANIFEST", "MANIFEST.spare"})
+      write_file(machine.path("a") / name, "damaged");
     CHECK(machine.journal->release(*machine.disk("a")).error() == Errc::corrupt);
   }
   SECTION("released before a power loss") {

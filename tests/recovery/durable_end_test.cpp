@@ -56,11 +56,11 @@ TEST_CASE("durable end: a first segment that found no room in the manifest gets 
           "[recovery][no_space]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage);
+  REQUIRE(append_text(log, "one", {Ack::os}));
   storage->inject({.ops = {StorageOp::write},
                    .name = "MANIFEST",
-                   .after = 1,
                    .error = std::make_error_code(std::errc::no_space_on_device)});
-  REQUIRE(append_text(log, "one", {Ack::disk}));
+  REQUIRE(log.sync());
   storage->clear_faults();
   REQUIRE(append_text(log, "two", {Ack::disk}));
   Files files = copy_files(*storage);
@@ -69,14 +69,15 @@ TEST_CASE("durable end: a first segment that found no room in the manifest gets 
   CHECK(fails_with(Log::open(memory_with(files), small_log()), Errc::corrupt, {name}));
 }
 
-TEST_CASE("durable end: a manifest whose name may not be durable ends the log", "[recovery]") {
+TEST_CASE("durable end: a manifest that may not be durable ends the log", "[recovery]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage);
   fill_segments(log, 4);
   REQUIRE(log.sync());
   REQUIRE(log.tick());
-  storage->inject({.ops = {StorageOp::sync_names},
-                   .error = std::make_error_code(std::errc::too_many_files_open)});
+  storage->inject({.ops = {StorageOp::sync},
+                   .name = "MANIFEST",
+                   .error = std::make_error_code(std::errc::no_space_on_device)});
   REQUIRE(!log.truncate_prefix(log.segments()[2].offsets.begin));
   storage->clear_faults();
   CHECK(fails_with(append_text(log, "x", {Ack::disk}), Errc::failed));

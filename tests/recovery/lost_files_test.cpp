@@ -12,6 +12,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/small_log.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -90,7 +91,7 @@ TEST_CASE("lost files: a missing one is refused by name and never made anew",
     CAPTURE(name, closed);
     Files left = files;
     left.erase(name);
-    if (name == "MANIFEST") {
+    if (name == "MANIFEST" || (name == "MANIFEST.spare" && !closed)) {
       check_refused(left, name);
       CHECK(open_and_read(left, false).refused);
     } else if (name.ends_with(".log") && name != "spare.log") {
@@ -134,7 +135,7 @@ TEST_CASE("lost files: a closed log misses whatever was cut off a file", "[recov
       Files cut = files;
       cut.at(name).resize(size);
       CAPTURE(name, size, used);
-      if (name.ends_with(".idx"))
+      if (name.ends_with(".idx") || name == "MANIFEST.spare")
         check_exact(cut, 500);
       else if (size < used - (segment ? detail::frame_header_bytes : 0))
         check_refused(cut, name);
@@ -326,7 +327,7 @@ TEST_CASE("lost files: an older manifest loses no records without a word",
     for (int i = 0; i < 4; ++i) {
       append_known(log, end += 23, Ack::disk, 5);
       REQUIRE(log.tick());
-      manifests.push_back(copy_files(*storage).at("MANIFEST"));
+      manifests.push_back(with_plain_manifest(copy_files(*storage)).at("MANIFEST"));
     }
     REQUIRE(log.close());
     manifests.push_back(copy_files(*storage).at("MANIFEST"));

@@ -11,6 +11,7 @@
 
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
+#include "support/plain_manifest.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/faulty_storage.hpp"
@@ -123,14 +124,14 @@ TEST_CASE("lost index: nothing that happens to an index blocks or changes a resu
     });
   }
   SECTION("without entries, but whole") {
-    const auto manifest = detail::decode_manifest(files.at("MANIFEST"));
+    const auto manifest = detail::decode_manifest(with_plain_manifest(files).at("MANIFEST"));
     REQUIRE(manifest);
     for (const detail::SegmentMeta& meta : manifest->segments)
       changed[detail::index_name({meta.base_offset})] = detail::encode_index(
           detail::GrowingIndex(1024), {manifest->log, meta.id, meta.end_position});
   }
   SECTION("wrong about positions, but whole") {
-    const auto manifest = detail::decode_manifest(files.at("MANIFEST"));
+    const auto manifest = detail::decode_manifest(with_plain_manifest(files).at("MANIFEST"));
     REQUIRE(manifest);
     Random numbers(3);
     for (const detail::SegmentMeta& meta : manifest->segments) {
@@ -143,7 +144,7 @@ TEST_CASE("lost index: nothing that happens to an index blocks or changes a resu
     }
   }
   SECTION("leading one frame too far, but whole") {
-    const auto manifest = detail::decode_manifest(files.at("MANIFEST"));
+    const auto manifest = detail::decode_manifest(with_plain_manifest(files).at("MANIFEST"));
     REQUIRE(manifest);
     for (const detail::SegmentMeta& meta : manifest->segments) {
       detail::GrowingIndex index(64);

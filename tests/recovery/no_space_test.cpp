@@ -19,6 +19,8 @@
 #include "support/log_tools.hpp"
 #include "support/lone_replicator.hpp"
 #include "support/mounts.hpp"
+#include "support/plain_manifest.hpp"
+#include "support/small_disk.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
@@ -159,29 +161,6 @@ TEST_CASE("no space: a new log on a full disk is refused and leaves nothing that
   CHECK(append_text(log, "x", {Ack::disk}));
 }
 
-TEST_CASE("no space: truncating gives back a spare when the manifest finds no room",
-          "[recovery][no_space]") {
-  const TempDir directory;
-  const auto storage =
-      std::make_shared<FaultyStorage>(open_file_storage(directory.path(), false).value());
-  Log log = open_log(storage);
-  fill_segments(log, 3);
-  REQUIRE(log.tick());
-  while (!std::filesystem::exists(directory.path() / "spare.log")) {
-    REQUIRE(append_text(log, std::string(1000, 'x')));
-    REQUIRE(log.tick());
-  }
-  Fault fault;
-  fault.ops = {StorageOp::write};
-  fault.name = "MANIFEST";
-  fault.error = std::make_error_code(std::errc::no_space_on_device);
-  storage->inject(fault);
-  REQUIRE(log.truncate_prefix(log.segments()[1].offsets.begin));
-  CHECK(!std::filesystem::exists(directory.path() / "spare.log"));
-  CHECK(log.segments().size() == 2);
-  CHECK(append_text(log, std::string(9000, 'x'), {Ack::disk}));
-}
-
 // Fills the file system that is mounted there, twice. Returns 0 if all went well.
 int fill(const std::filesystem::path& directory, const PipeEnd& to_parent) {
   const auto fail = [&](int where) {
@@ -201,8 +180,6 @@ int fill(const std::filesystem::path& directory, const PipeEnd& to_parent) {
   };
   const auto intact = [&] { return journal.check(*log, Survived::process_death).empty(); };
 
-  // Truncating takes a page for the manifest: that of an index, so there must be one before the
-  // disk is full.
   while (log->segments().size() < 4)
     if (!journal.append(*log, 1, Ack::disk)) return fail(10);
   if (!log->tick()) return fail(12);
@@ -247,31 +224,6 @@ TEST_CASE("no space: a file system that is really full loses nothing and is left
   CHECK(status == 0);
 }
 
-TEST_CASE("no space: indexes make room for the manifest that truncating and opening take",
-          "[recovery][no_space]") {
-  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
-  Fault fault;
-  fault.ops = {StorageOp::write};
-  fault.name = "MANIFEST";
-  fault.error = std::make_error_code(std::errc::no_space_on_device);
-  std::optional<Log> log = open_log(storage);
-  fill_segments(*log, 5);
-  REQUIRE(log->tick());
-  const auto values = read_values(*log, {0});
-  SECTION("live") {
-    fault.times = 2;
-    storage->inject(fault);
-    const Offset start = log->segments()[1].offsets.begin;
-    REQUIRE(log->truncate_prefix(start));
-    CHECK(read_values(*log, start).size() == values.size() - start.value);
-  }
-  SECTION("after a kill") {
-    const auto killed = std::make_shared<FaultyStorage>(memory_with(copy_files(*storage)));
-    killed->inject(fault);
-    CHECK(read_values(open_log(killed), {0}) == values);
-  }
-}
-
 TEST_CASE("no space: what a killed log had reserved makes room for the manifest that opening takes",
           "[recovery][no_space][linux]") {
   const TempDir directory;
@@ -288,50 +240,44 @@ TEST_CASE("no space: what a killed log had reserved makes room for the manifest 
     ::_exit(!options.replicator || replica.log().append(std::vector{control("unsynced")}) ? 0 : 1);
   });
   REQUIRE(child.wait() == 0);
-  storage->inject({.ops = {StorageOp::write},
+  // As an earlier release left it, with no room for another manifest.
+  const Files files = with_plain_manifest(copy_files(*storage));
+  write_file(*storage, "MANIFEST", files.at("MANIFEST"));
+  REQUIRE(storage->remove("MANIFEST.spare"));
+  storage->inject({.ops = {StorageOp::allocate},
                    .name = "MANIFEST",
+                   .times = 2,
                    .error = std::make_error_code(std::errc::no_space_on_device)});
-  std::vector<std::int64_t> blocks;  // that the segment has when a manifest is written
+  std::vector<std::int64_t> blocks;  // that the segment has when the manifest asks for room
   storage->on_call([&](StorageOp op, std::string_view name) {
     struct stat status {};
     const std::string segment = directory.path() / detail::segment_name({0});
-    if (op == StorageOp::write && name.starts_with("MANIFEST") &&
+    if (op == StorageOp::allocate && name.starts_with("MANIFEST") &&
         ::stat(segment.c_str(), &status) == 0)
       blocks.push_back(status.st_blocks);
   });
   Log log = open_log(storage, options);
   storage->on_call(nullptr);
-  REQUIRE(blocks.size() >= 2);
-  CHECK(blocks[1] < blocks[0]);
+  REQUIRE(blocks.size() >= 3);
+  CHECK(blocks[2] < blocks[0]);
   REQUIRE(append_text(log, std::string(100'000, 'x'), {Ack::disk}));
   CHECK(read_values(log, {0}).front() == "kept");
 }
 
-TEST_CASE("no space: indexes that could be written take no room from the manifest",
+TEST_CASE("no space: sealing, truncating and opening after a kill need no free space",
           "[recovery][no_space]") {
-  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
-  bool full = false;
-  int free_blocks = 0;  // each of these files takes one
-  storage->on_call([&](StorageOp op, std::string_view name) {
-    if (!full) return;
-    const bool is_manifest = name.starts_with("MANIFEST");
-    const bool is_index = name.find(".idx") != name.npos;
-    if ((op == StorageOp::remove && is_index) || (op == StorageOp::rename && is_manifest))
-      ++free_blocks;
-    if (op != StorageOp::write || !(is_manifest || is_index)) return;
-    if (free_blocks > 0)
-      --free_blocks;
-    else
-      storage->inject({.ops = {op}, .error = make_error_code(std::errc::no_space_on_device)});
-  });
-  Log log = open_log(storage);
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 2u << 20);
+  Log log = open_log(disk);
   fill_segments(log, 3);
   REQUIRE(log.tick());
   const Offset start = log.end_offset();
   fill_segments(log, 6);  // that no manifest knows yet
-  full = true;
+  const auto values = read_values(log, start);
+  const auto killed = std::make_shared<SmallDisk>(memory_with(copy_files(*disk)), 0);
+  for (const auto& one : {disk, killed}) one->overdraw(64u << 20);
   REQUIRE(log.truncate_prefix(start));
   CHECK(log.start_offset() == start);
+  CHECK(read_values(open_log(killed), start) == values);
 }
 
 TEST_CASE("no space: what of a large append was written leaves no trace", "[recovery][no_space]") {

@@ -8,6 +8,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/log.hpp"
@@ -94,7 +95,7 @@ TEST_CASE("salvage: a manifest of before a compaction costs no record", "[recove
     REQUIRE(log.append({.key = bytes(key), .value = bytes(value)}, os_ack));
   }
   REQUIRE(log.tick());
-  const auto manifest = copy_files(*storage).at("MANIFEST");
+  const auto manifest = with_plain_manifest(copy_files(*storage)).at("MANIFEST");
   REQUIRE(log.compact());
   const std::size_t before = read_values(log, {0}).size();
   REQUIRE(log.close());

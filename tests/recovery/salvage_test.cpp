@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -146,8 +147,10 @@ std::vector<Patient> patients() {
            [](Files& f, const auto& names) { std::swap(f.at(names[0]), f.at(names[1])); });
     change("a missing manifest" + of, files, {}, true,
            [](Files& f, const auto&) { f.erase("MANIFEST"); });
-    change("a damaged manifest" + of, files, {}, true,
-           [](Files& f, const auto&) { flip_bit(f.at("MANIFEST"), 999); });
+    change("a damaged manifest" + of, files, {}, true, [](Files& f, const auto&) {
+      f = with_plain_manifest(f);
+      flip_bit(f.at("MANIFEST"), 999);
+    });
     change("a foreign segment after the end" + of, files, {}, true, [](Files& f, const auto&) {
       f[detail::segment_name({intact_end})] =
           make_closed_log({.durable = 50, .seed = 77}).at(detail::segment_name({0}));
@@ -219,7 +222,7 @@ std::vector<Patient> patients() {
       Log log = open_log(storage, small_options());
       append_plan(log, {.durable = intact_end - more, .per_flush = 10});
       REQUIRE(log.close());
-      const auto manifest = copy_files(*storage).at("MANIFEST");
+      const auto manifest = with_plain_manifest(copy_files(*storage)).at("MANIFEST");
       log = open_log(storage, small_options(2));
       append_plan(log, {.durable = intact_end, .per_flush = 10});
       if (closed) REQUIRE(log.close());

@@ -190,7 +190,7 @@ class Salvager {
     VARVE_TRY(storage_.sync_names());
     manifest.salvaging = false;
     ++manifest.generation;
-    return commit_manifest(storage_, manifest);
+    return store_manifest(storage_, manifest);
   }
 
   // Of a compacted segment whose header is damaged nothing can be read, and the next opening would
@@ -441,7 +441,7 @@ class Salvager {
     manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
     manifest.begin_epoch(std::max(manifest.epoch(), epoch_) + 1, manifest.next_offset);
     manifest.replicated = manifest.truncating = false;  // its replicas have what this one lost
-    auto stored = commit_manifest(storage_, manifest);
+    auto stored = store_manifest(storage_, manifest);
     // From now on what was made belongs to the log; perhaps also after an error.
     if (stored || !is_transient(stored.error())) made_.clear();
     if (!stored) return stored;

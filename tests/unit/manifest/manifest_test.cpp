@@ -176,7 +176,8 @@ TEST_CASE("manifest: storing replaces it as a whole, or not at all", "[manifest]
   Manifest next = make_manifest();
   next.generation = 10;
   REQUIRE(store_manifest(*storage, next));
-  const std::uint64_t calls = storage->calls() - calls_before;
+  // The last call only looks for slots to erase.
+  const std::uint64_t calls = storage->calls() - calls_before - 1;
   REQUIRE(calls >= 5);
 
   for (std::uint64_t call = 0; call < calls; ++call) {

@@ -25,6 +25,8 @@ struct Committing {
     manifest.segments = {first_of_two};
     core.current.publish(nullptr, std::make_shared<LogVersion>(LogVersion::of(manifest, nullptr)),
                          {20, 10});
+    REQUIRE(commit_manifest(*storage, manifest));
+    REQUIRE(commit_manifest(*storage, manifest));  // it is in its slots now
     versions.emplace(core);
   }
 
@@ -63,13 +65,13 @@ TEST_CASE("version set: a transient error changes nothing, and uses up a generat
   CHECK(log.versions->current() == before);
   CHECK(!log.core.failure.happened());
   REQUIRE(log.trim(7));
-  CHECK(log.core.current.facts()->generation == 11);
+  CHECK(log.core.current.facts()->generation == 12);  // 11 belongs to the slot of 9
   CHECK((*load_manifest(*log.storage))->start_offset == 7);
 }
 
 TEST_CASE("version set: any other error fails the log, and ends all commits", "[version]") {
   Committing log;
-  log.storage->inject({.ops = {StorageOp::sync_names}});
+  log.storage->inject({.ops = {StorageOp::sync}});
   CHECK(!log.trim(6));
   CHECK(log.core.failure.happened());
   CHECK(log.core.marks.start == 0);
@@ -82,16 +84,17 @@ TEST_CASE("version set: an edit whose assumption does not hold is refused", "[ve
   SECTION("its start is not durable") { edit.start = 11; }
   SECTION("its segment is gone") { edit.replaced = {second_of_two}; }
   SECTION("it was planned before a truncation") { edit.truncations = 1; }
+  const std::uint64_t calls = log.storage->calls();
   const auto refused = log.commit(edit);
   REQUIRE(!refused);
   CHECK(is_conflict(refused.error()));
-  CHECK(log.storage->calls() == 0);
+  CHECK(log.storage->calls() == calls);
 }
 
 TEST_CASE("version set: a roll during a commit is in the result", "[version]") {
   Committing log;
   log.storage->on_call([&](StorageOp op, std::string_view /*name*/) {
-    if (op == StorageOp::rename)
+    if (op == StorageOp::sync)
       CurrentVersion::Roll(log.core.current).publish(RolledSegment{second_of_two}, nullptr);
   });
   REQUIRE(log.trim(10));

@@ -116,20 +116,14 @@ class ManifestFiles {
     });
   }
 
-  // Gives each slot that many bytes.
+  // Gives each slot at least that many bytes, and both files real blocks, which a copy may lack.
   Result<void> reserve(std::uint64_t room) {
     VARVE_TRY(open());
-    return spare_file_->allocate(2 * room);
-  }
-
-  // Writes both files again as they are, because a copy's blocks may be holes or shared.
-  Result<void> claim_blocks() {
-    VARVE_TRY(open());
-    for (StorageFile* const file : {spare_file_.get(), main_file_.get()}) {
-      VARVE_TRY_ASSIGN(const Content content, read_all(*file));
-      VARVE_TRY(file->write_at({0}, content));
-    }
-    return {};
+    VARVE_TRY_ASSIGN(const std::uint64_t main_bytes, main_file_->size());
+    VARVE_TRY_ASSIGN(const std::uint64_t spare_bytes, spare_file_->size());
+    VARVE_TRY(main_file_->allocate(main_bytes));
+    VARVE_TRY(spare_file_->allocate(spare_bytes));
+    return spare_bytes < 2 * room ? spare_file_->allocate(2 * room) : Result<void>();
   }
 
   // A new file is renamed, so this needs no intact manifest, but free space.
@@ -172,15 +166,6 @@ class ManifestFiles {
     return written;
   }
 
-  static Result<Content> read_all(const StorageFile& file) {
-    VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
-    if (size > manifest_bytes_max) return bad_manifest("the file is too large to be a manifest");
-    Content content(static_cast<std::size_t>(size));
-    VARVE_TRY_ASSIGN(const std::size_t read, file.read_at({0}, content));
-    content.resize(read);
-    return content;
-  }
-
   Result<std::optional<Content>> read_file(std::string_view name,
                                            const StorageFile* opened = nullptr) const {
     Result<std::unique_ptr<StorageFile>> file = std::unique_ptr<StorageFile>();
@@ -191,7 +176,12 @@ class ManifestFiles {
           std::string(name),
           "a symbolic link is in the place of a log file; move it out of the directory");
     if (!file) return file.error();
-    VARVE_TRY_ASSIGN(Content content, read_all(opened != nullptr ? *opened : **file));
+    if (opened == nullptr) opened = file->get();
+    VARVE_TRY_ASSIGN(const std::uint64_t size, opened->size());
+    if (size > manifest_bytes_max) return bad_manifest("the file is too large to be a manifest");
+    Content content(static_cast<std::size_t>(size));
+    VARVE_TRY_ASSIGN(const std::size_t read, opened->read_at({0}, content));
+    content.resize(read);
     return std::optional<Content>(std::move(content));
   }
 
@@ -333,7 +323,7 @@ inline Result<void> settle_manifest(StorageBackend& storage) {
   return files.settle();
 }
 
-// Stores the first manifest of a new log or a copy, which needs free space. A transient error (see
+// Stores the manifest of a new, copied or salvaged log, which needs free space. A transient error (see
 // is_transient) changes nothing; after any other it is not known what the disk holds.
 inline Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest) {
   // What could not be read back must never replace what can.

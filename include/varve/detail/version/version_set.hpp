@@ -136,9 +136,7 @@ class VersionSet {
   // Gives the manifest's files disk blocks of their own, if the disk has any.
   Result<void> claim_room() {
     const MutexLock lock(locks.manifest);
-    ManifestFiles files(*core.storage);
-    auto claimed = files.reserve(wanted_room());
-    if (claimed || is_transient(claimed.error())) claimed = files.claim_blocks();
+    auto claimed = ManifestFiles(*core.storage).reserve(wanted_room());
     if (claimed || is_transient(claimed.error())) return {};
     return claimed;
   }
