@@ -215,6 +215,7 @@ Result<PinList> PinFile::recover() {
   MediumSource disk(*file, std::string(pins_name), size);
   VARVE_TRY_ASSIGN(const Bytes content, disk.at({0}, size));
   VARVE_TRY_ASSIGN(PinCopies found, decode_pin_file(content.first(size), log_));
+  if (!is_marked) (void)file->allocate(size);  // a copy of the file may have holes or shared blocks
   generation_ = found.latest.generation;
   valid_slot_ = found.slot;
   slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;

@@ -157,6 +157,7 @@ Result<void> ValueFile::recover(StorageFile& file) {
   VARVE_TRY_ASSIGN(const Bytes window, disk.at({0}, cached.size()));
   const Bytes content = window.first(cached.size());
   VARVE_TRY_ASSIGN(ValueCopies found, decode_value_file(content, log_));
+  (void)file.allocate(cached.size());  // a copy of the file may have holes or shared blocks
   generation_ = found.latest.generation;
   slot_bytes_ = cached.size() / value_slots;
   pair_ = found.pair;

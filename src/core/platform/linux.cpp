@@ -32,6 +32,9 @@ namespace {
 
 static_assert(sizeof(std::atomic<std::uint32_t>) == sizeof(std::uint32_t));
 
+constexpr int ext4_type = 0xEF53;
+constexpr int xfs_type = 0x58465342;
+
 long futex(const void* word, int operation, std::uint32_t value, const timespec* time) noexcept {
   return ::syscall(SYS_futex, word, operation, value, time, nullptr, FUTEX_BITSET_MATCH_ANY);
 }
@@ -222,19 +225,26 @@ int file_type(int fd) noexcept {
   return ::fstat(fd, &status) == 0 ? static_cast<int>(status.st_mode & S_IFMT) : -1;
 }
 
-int allocate(int fd, off_t size) noexcept { return ::fallocate(fd, 0, 0, size); }
+// After `cp`, a file on XFS shares its blocks with the copy, and needs new ones to overwrite them.
+int allocate(int fd, off_t size) noexcept {
+  constexpr int unshare_range = 0x40;  // FALLOC_FL_UNSHARE_RANGE
+  if (struct statfs status{}; ::fstatfs(fd, &status) == 0 && status.f_type == xfs_type) {
+    if (::fallocate(fd, unshare_range, 0, size) == 0) return 0;
+    if (errno != EOPNOTSUPP) return -1;
+  }
+  return ::fallocate(fd, 0, 0, size);
+}
 
 int punch_hole(int fd, off_t begin, off_t size) noexcept {
   return ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, begin, size);
 }
 
 int take_lease(int fd) noexcept {
-  // On others, such as overlayfs, a mapping does not count once its descriptor is closed. And a
-  // copy-on-write file system gains nothing from overwriting.
-  constexpr std::array<std::uint32_t, 3> ext4_xfs_tmpfs{0xEF53, 0x58465342, 0x01021994};
+  // On others, such as overlayfs, a mapping does not count once its descriptor is closed. And tmpfs
+  // and copy-on-write file systems gain nothing from overwriting.
   struct statfs status {};
   if (::fstatfs(fd, &status) != 0) return -1;
-  if (std::ranges::count(ext4_xfs_tmpfs, static_cast<std::uint32_t>(status.f_type)) == 0) {
+  if (status.f_type != ext4_type && status.f_type != xfs_type) {
     errno = EOPNOTSUPP;
     return -1;
   }
@@ -262,6 +272,23 @@ int take_lease(int fd) noexcept {
 }
 
 void release_lease(int fd) noexcept { (void)::fcntl(fd, F_SETLEASE, F_UNLCK); }
+
+// fadvise skips the pages that a socket or pipe holds, and systemd's filter forbids mincore, which
+// would find them. A direct write detaches all pages of its range before it reads its buffer, so one
+// without a buffer does only that.
+int detach_pages(int fd, off_t size) noexcept {
+  constexpr off_t step = 1 << 30;
+  const int flags = ::fcntl(fd, F_GETFL);
+  if (flags < 0 || ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return -1;
+  int error = 0;
+  for (off_t at = 0; at < size && error == 0; at += step) {
+    const iovec nothing{nullptr, static_cast<std::size_t>(std::min(step, size - at))};
+    if (::pwritev(fd, &nothing, 1, at) < 0 && errno != EFAULT && errno != ENOSPC) error = errno;
+  }
+  if (::fcntl(fd, F_SETFL, flags) != 0) return -1;
+  errno = error;
+  return error == 0 ? 0 : -1;
+}
 
 int write_back(int fd, off_t begin, off_t size) noexcept {
   return ::sync_file_range(
@@ -298,12 +325,11 @@ bool is_copy_on_write(int fd) noexcept {
 }
 
 std::optional<bool> has_fast_commit(int fd) noexcept {
-  constexpr std::uint32_t ext4 = 0xEF53;
   constexpr std::uint32_t overlayfs = 0x794C7630;
   struct statfs status {};
   if (::fstatfs(fd, &status) != 0) return std::nullopt;
   if (static_cast<std::uint32_t>(status.f_type) == overlayfs) return any_ext4_has_fast_commits();
-  if (static_cast<std::uint32_t>(status.f_type) != ext4) return false;
+  if (status.f_type != ext4_type) return false;
   const std::optional<bool> feature = has_fast_commit_feature(fd);
   return feature ? feature : has_counted_fast_commits(fd);
 }

@@ -75,6 +75,10 @@ int punch_hole(int fd, off_t begin, off_t size) noexcept;
 int take_lease(int fd) noexcept;
 void release_lease(int fd) noexcept;
 
+// Removes the pages of the first `size` bytes, a multiple of 4096, from the file's cache. Those that
+// sendfile(2) or splice(2) still hold then keep their content, whatever happens to the file.
+int detach_pages(int fd, off_t size) noexcept;
+
 // The S_IFMT bits of the file's mode, or -1. Unlike fstat(2) it does not ask for the file's times,
 // after which Linux would store a new time with the next write, and its sync would take longer.
 int file_type(int fd) noexcept;

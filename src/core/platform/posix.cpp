@@ -170,6 +170,7 @@ int take_lease(int /*fd*/) noexcept {
   return -1;
 }
 void release_lease(int /*fd*/) noexcept {}
+int detach_pages(int /*fd*/, off_t /*size*/) noexcept { return fail_with(EOPNOTSUPP); }
 
 int write_back(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }
 int drop_cache(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }

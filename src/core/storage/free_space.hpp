@@ -38,4 +38,20 @@ inline Result<void> require_free(const Directory& directory, std::uint64_t bytes
       "; free disk space or run `varve trim`");
 }
 
+// Returns Errc::no_space if the file clearly cannot get the blocks for `size` bytes. fallocate would
+// take all free space, from every other program too, before it found that out.
+inline Result<void> require_blocks(const Descriptor& fd, std::uint64_t size,
+                                   const std::string& path) {
+  constexpr std::uint64_t harmless_bytes = 256U << 10U;
+  struct statvfs disk {};
+  if (size <= harmless_bytes || ::fstatvfs(fd.get(), &disk) != 0 || disk.f_blocks == 0) return {};
+  const std::uint64_t room =
+      std::uint64_t{::geteuid() == 0 ? disk.f_bfree : disk.f_bavail} * disk.f_frsize +
+      harmless_bytes;
+  if (size <= room) return {};
+  VARVE_TRY_ASSIGN(const auto file, status_of(fd, path));
+  if (size <= room + static_cast<std::uint64_t>(file.st_blocks) * 512) return {};
+  return system_error(ENOSPC, path + ": allocate");
+}
+
 }  // namespace varve::inline v0::detail

@@ -310,6 +310,7 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
     const auto reserve = size <= smallest_segment ? rewrite_reserve_bytes : growth_reserve_bytes;
     VARVE_TRY(require_free(*directory_, 2 * (size - *before) + reserve, path_));
   }
+  VARVE_TRY(require_blocks(fd_, size, path_));
   // What is there already costs the kernel a look, so a repeated call needs no shortcut.
   Result<void> done;
   if (retry([&] { return platform::allocate(fd_.get(), static_cast<off_t>(size)); }) != 0) {
@@ -397,6 +398,8 @@ Result<bool> PosixFile::resize_if_exclusive(std::uint64_t size) {
   const std::unique_ptr<PosixFile, decltype(release)> lease(this, release);
   VARVE_TRY_ASSIGN(const auto status, status_of(fd_, path_));
   if (status.st_nlink != 1) return false;
+  if (platform::detach_pages(fd_.get(), (status.st_size + 4095) / 4096 * 4096) != 0)
+    return failure(path_, "drop the cache");
   if (size < static_cast<std::uint64_t>(status.st_size)) VARVE_TRY(resize(size));
   return true;
 }

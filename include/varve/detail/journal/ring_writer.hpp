@@ -215,6 +215,7 @@ class RingWriter {
     start_ = {last.start, found.offsets.begin.value};
     for (const std::uint32_t file : {0u, 1u}) {
       VARVE_TRY_ASSIGN(const std::uint64_t size, files_.file(file).size());
+      (void)files_.file(file).allocate(size);  // a copy of the file may have holes or shared blocks
       space_[file] = {found.end_in[file], size, found.end_in[file], size};
     }
     return {};
