@@ -26,7 +26,7 @@ int main(int argc, char** argv) try {
   };
 
   const char* const path = argc > 1 ? argv[1] : "table";
-  auto log = varve::Log::open(path, {.checkpoint_reserve_bytes = 1 << 20}).value();
+  auto log = varve::Log::open(path).value();
   varve::replay_now(log, restore, apply).value();
   for (std::string key, value; std::cin >> key >> value;) {
     if (varve::checkpoint_due(log)) log.checkpoint(log.end_offset(), save).value();

@@ -226,7 +226,8 @@ class VARVE_EXPORT Log {
   // disk is full. Their space may be freed later; see Options::reuse_segments. Pins do not hold it
   // back. Removes no records if `new_start` is not above start_offset().
   // Errors: Errc::offset_out_of_range if it is above end_offset(),
-  // Errc::invalid_argument if it is above the checkpoint.
+  // Errc::invalid_argument if it is above the checkpoint. With Options::reuse_segments off, an error
+  // may also say that the records are removed but not yet erased; call it again then.
   //
   // In a replicated log this affects only this replica's copy. Records that replication still needs
   // are removed later in the background, also after a restart; varve::raft needs them for about ten

@@ -309,19 +309,20 @@ struct Options {
 
   // Whether the space of deleted records is reused for new segments or freed in small steps, so that
   // deleting does not stall syncs. The records then stay on the disk for up to a minute, and those
-  // of truncate_suffix() for as long as their file is in use. False: files are deleted at once, and
-  // truncate_suffix() copies a segment. Nullopt: true for files of at least 1 MiB, while 256 MiB of
-  // the disk are free.
+  // below the start in the first segment until that is deleted. False: truncations and checkpoints
+  // erase their records before they return, for which each copies up to a segment. Nullopt: true for
+  // files of at least 1 MiB, while 256 MiB of the disk are free.
   std::optional<bool> reuse_segments{};
 
   // Keeps the disk space for a checkpoint that is up to this many bytes larger than the current one,
-  // so that Log::checkpoint succeeds on a full disk. The space is held by a spare file. While the
-  // disk has no room for it, appends that need a new segment fail with Errc::no_space. Zero: no
-  // space is kept.
+  // so that Log::checkpoint succeeds on a full disk. While the disk has no room for that, appends fail
+  // with Errc::no_space. Zero: a log that has a checkpoint, or is passed to checkpoint_due(), keeps
+  // the space for one that is a quarter or 1 MiB larger, as far as the disk has it.
   std::uint64_t checkpoint_reserve_bytes = 0;
 
   // Makes the log a buffer of the newest records. At `log_bytes_max`, which the writer must set, it
-  // deletes its oldest segment instead of refusing an append, whatever readers and pins hold it. A
+  // deletes its oldest segment instead of refusing an append, whatever readers and pins hold it; with
+  // Background::thread it does so half a segment earlier, so that no append waits. A
   // checkpoint still holds its records, and a full disk still refuses appends. Named readers of this
   // Log continue at the oldest record that is left, and count the others in Reader::dropped; a
   // read-only log sets the option for that. A replicated log refuses it with Errc::invalid_argument.

@@ -75,25 +75,13 @@ struct Trimmed {
   std::vector<SegmentInfo> segments{};  // that go
 };
 
-Trimmed expected(const Log& log, Offset start, bool dry_run) {
-  // An estimate for a dry run; a real run checks afterwards whether the active segment was deleted.
-  const std::uint64_t active_bytes_min = dry_run ? 1u << 20 : 0;
+Trimmed expected(const Log& log, Offset start) {
   Trimmed trimmed;
   trimmed.offsets = {log.start_offset(), std::max(start, log.start_offset())};
-  for (const SegmentInfo& segment : log.segments()) {
-    const bool deletable = segment.sealed || segment.bytes >= active_bytes_min;
-    if (deletable && segment.offsets.end <= trimmed.offsets.end)
+  for (const SegmentInfo& segment : log.segments())
+    if (!segment.offsets.empty() && segment.offsets.end <= trimmed.offsets.end)
       trimmed.segments.push_back(segment);
-  }
   return trimmed;
-}
-
-// What is still there was not removed after all.
-void leave_out(Trimmed& trimmed, const std::vector<SegmentInfo>& kept) {
-  std::erase_if(trimmed.segments, [&](const SegmentInfo& segment) {
-    return std::any_of(kept.begin(), kept.end(),
-                       [&](const SegmentInfo& one) { return one.file == segment.file; });
-  });
 }
 
 void announce_trim(const TrimCommand& command, OffsetRange deleted, Offset end) {
@@ -131,6 +119,7 @@ Exit run(const TrimCommand& command) {
     return fail(allowed.error());
   Options options = looking();
   options.cipher = command.cipher;
+  options.reuse_segments = false;  // so that the records are erased before the command ends
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   Result<Log> log = Log::open(command.directory, options);
   if (!log) return fail(log.error());
@@ -148,12 +137,11 @@ Exit run(const TrimCommand& command) {
     return fail(allowed.error());
   if (!command.ignore_pins)
     if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
-  Trimmed trimmed = expected(*log, *start, command.dry_run);
+  Trimmed trimmed = expected(*log, *start);
   announce_trim(command, trimmed.offsets, log->end_offset());
   if (!command.dry_run) {
     const auto done = log->truncate_prefix(*start);
     if (!done) return fail(done.error());
-    leave_out(trimmed, log->segments());
     if (const auto closed = log->close(); !closed) return fail(closed.error());
   }
   Output output;

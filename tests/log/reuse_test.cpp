@@ -1,7 +1,9 @@
 // Options::reuse_segments: what becomes of the files of deleted segments.
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <csignal>
 #include <thread>
@@ -169,6 +171,21 @@ TEST_CASE("reuse: a file that another user has never changes", "[log][reuse]") {
     churn();
     CHECK(read_file(directory.path() / "link") == before);
   }
+#ifdef __linux__
+  SECTION("pages in a pipe, after the file was closed") {
+    std::array<int, 2> ends{};
+    REQUIRE(::pipe(ends.data()) == 0);
+    const int fd = ::open(path.c_str(), O_RDONLY);
+    const ssize_t sent = ::splice(fd, nullptr, ends[1], nullptr, before.size(), 0);
+    ::close(fd);
+    REQUIRE(sent >= 8192);
+    churn();
+    std::string received(static_cast<std::size_t>(sent), '\0');
+    CHECK(::read(ends[0], received.data(), received.size()) == sent);
+    CHECK(before.starts_with(received));
+    for (const int end : ends) ::close(end);
+  }
+#endif
   SECTION("a descriptor or a mapping in another process") {
     const bool keeps_descriptor = GENERATE(false, true);
     Child child([&](const PipeEnd& to_parent, const PipeEnd& from_parent) {
@@ -250,10 +267,10 @@ TEST_CASE("reuse: four files are kept, and the others shrink in steps", "[log][r
   REQUIRE(names.size() == 5);
   for (std::uint64_t kib = 768; kib > 0; kib -= 256) {
     REQUIRE(log.tick());
-    CHECK(storage->stat(names.front()).value().size == kib << 10U);
+    CHECK(storage->stat(names.back()).value().size == kib << 10U);
   }
   REQUIRE(log.tick());
-  CHECK(free_names(*storage) == std::vector(names.begin() + 1, names.end()));
+  CHECK(free_names(*storage) == std::vector(names.begin(), names.end() - 1));
 
   const auto killed = memory_with(copy_files(*storage));
   CHECK(open_log(killed, options).recovery().unknown_files.empty());

@@ -14,7 +14,8 @@ struct LargeSegment {
   static std::string value_at(int i) { return std::to_string(i) + std::string(1000, 'x'); }
 
   std::shared_ptr<StorageBackend> storage = make_memory_storage();
-  Log log = open_log(storage, {.background = Background::manual});
+  std::shared_ptr<SettableEnvironment> clock = std::make_shared<SettableEnvironment>(1, 0);
+  Log log = open_log(storage, {.background = Background::manual, .environment = clock});
 };
 
 TEST_CASE("truncate_suffix: at most the frame with the new end is copied", "[log][truncate]") {
@@ -39,17 +40,15 @@ TEST_CASE("truncate_suffix: at most the frame with the new end is copied", "[log
         std::vector<std::string>{kept.back(), "next"});
 }
 
-TEST_CASE("truncate_suffix: the rest of the file is freed once it is unused", "[log][truncate]") {
+TEST_CASE("truncate_suffix: the rest of the file is freed beside a reader", "[log][truncate]") {
   LargeSegment large;
   Log& log = large.log;
-  std::optional<Reader> reader = log.reader({1999});
-  const RecordView view = *reader->next().value();
+  Reader reader = log.reader({1999});
+  const RecordView view = *reader.next().value();
   REQUIRE(log.truncate_suffix({1500}));
-  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
+  large.clock->set(55'000);
+  REQUIRE(log.tick());
   CHECK(text(*view.value) == LargeSegment::value_at(1999));
-
-  reader.reset();
-  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
   const SegmentInfo shortened = log.segments().front();
   CHECK(large.storage->stat(shortened.file).value().size == shortened.bytes);
   CHECK(read_values(log, {}).size() == 1500);
@@ -65,7 +64,8 @@ TEST_CASE("truncate_suffix: a later segment with the file's name is not cut", "[
   REQUIRE(log.segments().front().file == shortened);
   REQUIRE(log.roll());
   REQUIRE(append_text(log, "last"));
-  for (int step = 0; step < 40; ++step) REQUIRE(log.tick());
+  large.clock->set(55'000);
+  REQUIRE(log.tick());
   REQUIRE(log.close());
 
   CHECK(verify(*large.storage).value().intact());
@@ -86,7 +86,7 @@ TEST_CASE("truncate_suffix: a linked snapshot keeps the removed records", "[log]
 
 TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log][truncate]") {
   LargeSegment large;
-  const Offset end{GENERATE(1500U, 1501U)};
+  const Offset end{GENERATE(1500U, 1501U, 1502U, 1503U)};  // one is the end of a frame
   // A truncation without reuse leaves a copy, whose id has no order.
   if (GENERATE(false, true)) {
     REQUIRE(large.log.close());
@@ -94,7 +94,11 @@ TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log]
     large.log = open_log(large.storage, {.background = Background::manual});
   }
   REQUIRE(large.log.truncate_suffix(end));
-  REQUIRE(append_text(large.log, "next", {}));
+  SECTION("with a later record") { REQUIRE(append_text(large.log, "next", {})); }
+  SECTION("at once") {}
+  SECTION("after the copy of the last frame was removed too") {
+    REQUIRE(large.log.truncate_suffix(large.log.segments().back().offsets.begin));
+  }
   Files files = copy_files(*large.storage);
   files.erase("MANIFEST");
   const auto damaged = memory_with(files);

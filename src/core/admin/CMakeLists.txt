@@ -9,4 +9,5 @@ target_sources(
   metrics.cpp
   prometheus.cpp
   salvage.cpp
-  snapshot.cpp)
+  snapshot.cpp
+  snapshot_head.cpp)

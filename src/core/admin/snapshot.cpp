@@ -29,6 +29,7 @@
 #include "varve/detail/recovery/survey.hpp"
 #include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_tail.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/spare_file.hpp"
@@ -65,11 +66,11 @@ class UncommittedCopy final : public ForwardingStorage {
 class Snapshotter {
  public:
   Snapshotter(StorageBackend& from, StorageBackend& to, const SnapshotOptions& options,
-              Environment* environment)
+              const Options& log_options)
       : from_(from),
         to_(to),
         options_(options),
-        environment_(environment),
+        log_options_(log_options),
         pacer_(options.time_percent.value_or(from.has_running_writer() ? time_percent_beside_writer
                                                                        : 100)),
         copies_(!options.share) {}
@@ -117,6 +118,7 @@ class Snapshotter {
       empty_again();
       report_ = {};
       total_ = 0;
+      is_first_shared_ = false;
       taken = take();
     }
     return taken;
@@ -309,6 +311,7 @@ class Snapshotter {
   Result<void> put_sealed(const SegmentMeta& meta) {
     const std::string name = meta.name();
     VARVE_TRY_ASSIGN(const bool shared, share_sealed(meta));
+    is_first_shared_ = shared;
     if (shared) {
       ++report_.shared;
     } else {
@@ -329,7 +332,9 @@ class Snapshotter {
 
   // False: it must be copied.
   Result<bool> share_sealed(const SegmentMeta& meta) {
-    if (copies_ || meta.end_offset >= final_below_) return false;
+    if (copies_ || meta.end_offset >= final_below_ ||
+        has_tail(from_, meta, manifest_.log).value_or(false))
+      return false;
     // A compacted one may still stand under the name that it was written with.
     std::string name = meta.name();
     if (meta.is_compacted()) {
@@ -421,8 +426,8 @@ class Snapshotter {
     manifest_.append_time_ms = std::max(manifest_.append_time_ms, scan.end.append_time_ms);
     // The last frame tells when its first record came. A log that was closed knows more.
     if (!scan.ended && !manifest_.clean)
-      manifest_.append_time_ms =
-          std::max(manifest_.append_time_ms, now_ms(environment_, Precision::exact));
+      manifest_.append_time_ms = std::max(manifest_.append_time_ms,
+                                          now_ms(log_options_.environment.get(), Precision::exact));
     report_.bytes_copied += meta.end_position;
     count(meta);
     tail.push_back(meta);
@@ -469,6 +474,7 @@ class Snapshotter {
     manifest_.replicated = manifest_.truncating = manifest_.has_values = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) {
+      VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
       VARVE_TRY(copy_pins(from_, to_, manifest_));
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
@@ -482,13 +488,14 @@ class Snapshotter {
   StorageBackend& from_;
   StorageBackend& to_;
   const SnapshotOptions& options_;
-  Environment* environment_;
+  const Options& log_options_;
   Pacer pacer_;
   Manifest manifest_{};
   std::uint64_t generation_ = 0;  // of the log's, when it was looked at last
   bool copies_;                   // as nothing can be shared, or is to be
   std::map<std::uint64_t, std::shared_ptr<SegmentFile>> held_{};  // by id: what is to be copied
   SnapshotReport report_{};
+  bool is_first_shared_ = false;
   std::uint64_t total_ = 0;        // bytes of all segments, as they were found
   std::uint64_t final_below_ = 0;  // segments that end before this offset are never written again
 };
@@ -502,7 +509,7 @@ Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& t
       .time_percent = 100, .progress = options.progress, .epoch = options.epoch};
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(backup));
   Mutex nobody_gives;
-  return Snapshotter(*view.storage, to, how, nullptr).run(nobody_gives);
+  return Snapshotter(*view.storage, to, how, Options()).run(nobody_gives);
 }
 
 }  // namespace
@@ -528,9 +535,9 @@ void detail::remove_log_files(StorageBackend& to) {
 
 Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to,
                                         const SnapshotOptions& options, Mutex& giving,
-                                        Environment* environment) {
+                                        const Options& log_options) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = Snapshotter(from, to, options, environment).run(giving);
+  auto report = Snapshotter(from, to, options, log_options).run(giving);
   if (options.logger == nullptr) return report;
   const EventLog log(options.logger, from.describe());
   if (report)
@@ -547,7 +554,7 @@ Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
   Mutex nobody_gives;
   const auto view = ReplayedView::of(from);
   if (view && !view->damage)
-    return detail::snapshot(*view->storage, to, options, nobody_gives, nullptr);
+    return detail::snapshot(*view->storage, to, options, nobody_gives, Options());
   const Error error = view ? in_log(from, journal_refusal(*view->damage)) : view.error();
   EventLog(options.logger, from.describe())
       .write_error(events::snapshot_failed, error, to.describe());

@@ -4,7 +4,8 @@
 #include <cstdint>
 
 #include "varve/detail/base/mutex.hpp"
-#include "varve/environment.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/options.hpp"
 #include "varve/snapshot.hpp"
 
 namespace varve::inline v0::detail {
@@ -13,11 +14,15 @@ namespace varve::inline v0::detail {
 inline constexpr std::uint32_t time_percent_beside_writer = 25;
 
 // As varve::snapshot(), with `giving` held while the log's files are read, but not during the
-// verification or while the logger hears of it. The log's clock is that of `environment`; null: the
-// system's.
+// verification or while the logger hears of it. `log_options` have the log's clock, codecs and
+// cipher.
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options, Mutex& giving,
-                                Environment* environment);
+                                const Options& log_options);
+
+// Rewrites the first segment of an uncommitted copy without the records below its start.
+Result<void> leave_out_head(StorageBackend& copy, Manifest& manifest, const Options& log_options,
+                            bool was_shared, SnapshotReport& report);
 
 // ENOTEMPTY if `to` holds anything but a lock file.
 Result<void> check_empty(StorageBackend& to);

@@ -135,14 +135,11 @@ class Appender final : FlushSource {
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
   void discard_spare() { allocator_.discard(); }
-  bool free_unused_files();  // the spare and all of FreeFiles, now; whether one held old records
-
-  // Erases a step of the old bytes in the spare and the active segment, if they may not stay. Lowers
-  // `next` while there are any.
-  void expire_old_bytes(Deadline& next);
+  OldBytes old_in_spare() { return allocator_.old_in_spare(); }
   Result<void> erase_old_bytes();  // of the active segment, now
 
   bool wants_sync() const;  // SyncPolicy::every_bytes is reached, or a sync is owed
+  bool will_roll() const;   // the active segment is half full
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
   Filling filling() const;

@@ -14,6 +14,7 @@ namespace varve::inline v0::detail {
   if (!asked_.spare && wants_spare()) {
     asked_.spare = true;
     tasks.wake(Work::prepare);
+    if (core_->options.drop_oldest) tasks.wake(Work::maintain);  // makes room for the next segment
   }
   if (plan_.writes_out && !asked_.write_out && unwritten_bytes() != 0) {
     asked_.write_out = true;

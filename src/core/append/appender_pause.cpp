@@ -33,8 +33,7 @@ Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   log.versions_.locks.change.assume_held();
   VARVE_TRY_ASSIGN(Changes changes, log.versions_.commit(edit));
   // A scan tells a reused file's old frames from new ones by their lower offsets.
-  if (edit.start && edit.end->next_offset < end_.end.next_offset)
-    log.allocator_.discard_old_files();
+  if (changes.start < changes.old_start) (void)guarded([&] { log.allocator_.discard(); });
   std::unique_lock<std::mutex> relocked;
   if (!lock_) relocked = std::unique_lock(log.mutex_);
   log.end_ = *edit.end;

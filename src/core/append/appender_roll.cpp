@@ -91,6 +91,11 @@ bool Appender::wants_spare() const noexcept {
   return active_->end_if_sealed().value > active_->capacity() / 2 || wants_early_roll();
 }
 
+bool Appender::will_roll() const {
+  const std::lock_guard lock(mutex_);
+  return active_ && wants_spare();
+}
+
 Result<void> Appender::prepare_spare() {
   std::unique_lock lock(mutex_);
   if (!active_ || !wants_spare()) return {};

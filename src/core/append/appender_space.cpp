@@ -37,7 +37,10 @@ Result<BodyPath> Appender::make_room_for_frame(std::uint64_t body_bytes, std::ui
     VARVE_TRY(prepare_pages(reach));
     return BodyPath::mapping;
   }
-  if (reach > active_->space().ready()) VARVE_TRY(active_->space().claim(reach));
+  if (reach > active_->space().ready()) {
+    VARVE_TRY(core_->space.keep_reserve());
+    VARVE_TRY(active_->space().claim(reach));
+  }
   if (plan_.way == WriteWay::overwrite) ask_ahead(reach);
   return BodyPath::write;
 }
@@ -62,6 +65,7 @@ void Appender::make_plan(std::uint64_t reach) noexcept {
 Result<void> Appender::prepare_pages(std::uint64_t reach) {
   if (SegmentSpace& space = active_->space(); reach > space.ready()) {
     if (plan_.ahead_bytes != 0) core_->counters.stalls.fetch_add(1, std::memory_order_relaxed);
+    VARVE_TRY(core_->space.keep_reserve());
     VARVE_TRY(space.make_ready(reach, plan_.pages));
   }
   ask_ahead(reach);
@@ -85,35 +89,12 @@ Result<void> Appender::make_ready() {
   // An append that needs some of the pages waits for one such step.
   constexpr std::uint64_t step_bytes = 1u << 20;
   SegmentSpace& space = segment->space();
-  while (space.ready() < asked.pages_until)
+  while (space.ready() < asked.pages_until) {
+    VARVE_TRY(core_->space.keep_reserve());
     VARVE_TRY(
         space.make_ready(std::min(space.ready() + step_bytes, asked.pages_until), asked.pages));
-  return {};
-}
-
-bool Appender::free_unused_files() {
-  allocator_.discard();
-  return core_->free_files.free_all();
-}
-
-// In the order in which a file passes through them.
-void Appender::expire_old_bytes(Deadline& next) {
-  if (const OldBytes old = allocator_.old_in_spare(); old.bytes != 0) {
-    if (!core_->free_files.may_stay(old)) allocator_.discard();
-    be_called_in(next, FreeFiles::poll_interval);
   }
-  const std::shared_ptr<SegmentWriter> segment = active();
-  if (!segment || segment->space().old().bytes <= segment->frames_end()) return;
-  be_called_in(next, FreeFiles::poll_interval);
-  if (core_->free_files.may_keep_in_use(segment->space().old())) return;
-  // The next tick may be far away.
-  if (core_->options.background == Background::manual) return (void)erase_old_bytes();
-  const auto begin = std::chrono::steady_clock::now();
-  const auto erased = segment->space().erase_step();
-  if (erased.value_or(false))
-    pause_freeing(next, begin);
-  else if (erased.has_value())
-    (void)erase_old_bytes();
+  return {};
 }
 
 Result<void> Appender::erase_old_bytes() {

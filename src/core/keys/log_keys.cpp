@@ -154,8 +154,7 @@ Result<void> Log::retire_key(std::uint32_t id) {
   }
   // Deleted records may have that key too.
   log.core->segments.forget_below(offset_max.value);  // a mapped file is not shortened
-  log.appender->free_unused_files();
-  return log.appender->erase_old_bytes();
+  return log.editor->reclaimer.erase_all();
 }
 
 }  // namespace varve::inline v0

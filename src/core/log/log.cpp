@@ -70,7 +70,7 @@ Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
 Result<void> Log::truncate_prefix(Offset new_start) {
   VARVE_TRY(impl_->begin_change(new_start));
   return impl_->report_failure(impl_->replica ? impl_->replica->truncate_prefix(new_start)
-                                              : impl_->editor->trimmer.truncate_prefix(new_start));
+                                              : impl_->editor->truncate_prefix(new_start));
 }
 
 Result<void> Log::truncate_suffix(Offset new_end) {
@@ -126,8 +126,7 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
     }
   }
   if (impl_->journal_damage) return in_log(*core->storage, journal_refusal(*impl_->journal_damage));
-  return detail::snapshot(*core->storage, to, how, core->locks.backup,
-                          core->options.environment.get());
+  return detail::snapshot(*core->storage, to, how, core->locks.backup, core->options);
 }
 
 // Makes durable what there is, and records what is sealed.
@@ -151,7 +150,7 @@ Result<void> Log::tick() {
   Deadline ignored;
   auto prepared = log.maintenance->prepare();
   auto done = log.maintenance->run(ignored);
-  log.maintenance->free_space(ignored);
+  log.editor->reclaimer.free_some(ignored);
   if (auto compacted = log.features.tick(Slot::compaction); done) done = std::move(compacted);
   return log.report_failure(prepared ? std::move(done) : std::move(prepared));
 }

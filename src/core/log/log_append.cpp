@@ -133,11 +133,11 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
       if (room) continue;
       failed = room.error();
     } else if (failed.error() == Errc::no_space) {
-      if (!std::exchange(made_room, true) && maintenance->make_room()) continue;
+      if (!std::exchange(made_room, true) && editor->reclaimer.free_now()) continue;
       if (pauses.pause([] { return true; })) {
         if (appender->check_open()) {
           maintenance->trim_now();
-          maintenance->make_room();
+          editor->reclaimer.free_now();
         }
         continue;
       }

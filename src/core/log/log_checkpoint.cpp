@@ -15,41 +15,31 @@ using namespace detail;
 
 namespace {
 
-// Lends the log's spare file to one checkpoint, and makes the next spare when it is destroyed.
-class ReserveLoan {
+// The file of one checkpoint, from before it is written until the manifest has decided about it.
+class CheckpointSpace {
  public:
-  explicit ReserveLoan(LogCore& core) noexcept : core_(core) {}
-  ReserveLoan(const ReserveLoan&) = delete;
-  ReserveLoan& operator=(const ReserveLoan&) = delete;
-  ~ReserveLoan() {
-    end();
-    (void)guarded([&] { while_locked([&] { (void)core_.checkpoint_reserve.renew(); }); });
+  CheckpointSpace(LogCore& core, const CheckpointMeta& meta)
+      : core_(core), meta_(meta), is_lent_(core.space.lend_reserve(meta.name())) {}
+  CheckpointSpace(const CheckpointSpace&) = delete;
+  CheckpointSpace& operator=(const CheckpointSpace&) = delete;
+  ~CheckpointSpace() {
+    end_loan();
+    // After a failure, the manifest on the disk may list it.
+    if (!is_offered_ || !core_.failure.happened())
+      (void)guarded([&] { core_.space.release_checkpoint(meta_); });
   }
 
-  void lend_to(CheckpointOutput& output) {
-    while_locked([&] {
-      (void)core_.checkpoint_reserve.renew();  // a smaller spare helps too
-      is_lent_ = core_.checkpoint_reserve.lend(output.meta().name());
-      if (is_lent_) output.overwrite_file();
-    });
+  bool is_lent() const noexcept { return is_lent_; }
+  void end_loan() noexcept {
+    if (std::exchange(is_lent_, false)) core_.space.end_loan();
   }
-
-  // Must precede whatever frees disk space.
-  void end() noexcept {
-    if (std::exchange(is_lent_, false)) core_.checkpoint_reserve.end_loan();
-  }
+  void offer() noexcept { is_offered_ = true; }
 
  private:
-  // The files of a closed log may belong to another writer.
-  template <class Use>
-  void while_locked(const Use& use) {
-    if (!core_.checkpoint_reserve.is_kept()) return;
-    const MutexLock lock(core_.locks.change);
-    if (!core_.retired.load()) use();
-  }
-
   LogCore& core_;
-  bool is_lent_ = false;
+  const CheckpointMeta meta_;
+  bool is_lent_;
+  bool is_offered_ = false;
 };
 
 Result<void> write_state(CheckpointOutput& output, const Cipher* cipher, const SaveHandler& save) {
@@ -92,22 +82,21 @@ Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, c
                                                    const PrefixTrimmer::Check& check) const {
   const std::uint64_t id =
       checkpoint_id(random_bits(core->options.environment.get()), cipher != nullptr);
-  ReserveLoan loan(*core);  // outlives the file of a failed checkpoint
+  CheckpointSpace space(*core, {id, like.offset});
   CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
                           &core->closed);
-  loan.lend_to(output);
+  output.keep();
+  if (space.is_lent()) output.overwrite_file();
   const Result<void> saved = write_state(output, cipher, save);
-  loan.end();
+  space.end_loan();
   if (!saved) return saved.error();
   VARVE_TRY(output.finish());
   CheckpointMeta meta = output.meta();
   meta.trim_offset = like.trim_offset;
 
-  // From here on the manifest may list the file, even after an error or an exception.
-  output.keep();
+  space.offer();
   const auto stored = report_failure(editor->store_checkpoint(meta, check));
   if (stored) return meta;
-  if (!core->failure.happened()) remove_replaced_checkpoint(*core, meta);
   return in_log(*core->storage, stored.error());
 }
 

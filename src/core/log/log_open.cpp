@@ -235,7 +235,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
       !renew_values())
     VARVE_TRY(appender->check_open());
   if (!recovered.was_idle) VARVE_TRY(versions->claim_room());
-  (void)core->checkpoint_reserve.renew();  // the log must open on a full disk too
+  editor->reclaimer.recover();
   maintenance->warn_of_clock_skew();
   VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
   if (replica && !recovered.was_idle) appender->mark_end();
@@ -257,14 +257,17 @@ Result<void> Log::Impl::start_tasks() {
   }));
   VARVE_TRY(tasks.start(Work::maintain,
                         [this](Deadline& next) { (void)report_failure(maintenance->run(next)); }));
-  VARVE_TRY(
-      tasks.start(Work::free_space, [this](Deadline& next) { maintenance->free_space(next); }));
+  VARVE_TRY(tasks.start(Work::free_space, [this](Deadline& next) {
+    editor->reclaimer.free_some(next);
+    core->tell_failure();
+  }));
   write_out.emplace(*core, *appender);  // WritePolicy decides whether it gets work
   tasks.wake(Work::compact);
+  core->space.note();
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||
-      core->policies.roll_age().count() != 0 || editor->files.pending() != 0 ||
-      editor->trimmer.has_spent() || editor->trimmer.has_deferred())
+      core->policies.roll_age().count() != 0 || editor->trimmer.has_spent() ||
+      editor->trimmer.has_deferred())
     tasks.wake(Work::maintain);
   return {};
 }
@@ -352,6 +355,7 @@ void Log::Impl::end() noexcept {
 Result<void> Log::Impl::close_writer() {
   features.close(CloseStep::refuse);
   features.close(CloseStep::drain);
+  editor->reclaimer.drain();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   { const std::lock_guard in_progress(values_mutex); }
@@ -364,7 +368,7 @@ Result<void> Log::Impl::close_writer() {
   if (closed) closed = editor->sealer.seal_rolled();
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
-  appender->free_unused_files();
+  editor->reclaimer.close();
   if (SharedSync* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
   if (!closed_within || (queue() != nullptr && queue()->handles_here())) lock.reset();

@@ -1,4 +1,4 @@
-// restart_at() of varve/log_store.hpp.
+// restart_at() of varve/log_store.hpp, and the functions of detail/base/log_space.hpp.
 #include "varve/log_store.hpp"
 
 #include <string>
@@ -23,5 +23,11 @@ Result<void> restart_at(Log& log, Offset offset) {
   auto restarted = impl.report_failure(impl.editor->reset_to(offset));
   return restarted ? restarted : in_log(*impl.core->storage, restarted.error());
 }
+
+std::vector<SpaceUse> detail::disk_account(const Log& log) {
+  return LogAccess::impl(log).core->space.account();
+}
+
+void detail::erase_trimmed_records(Log& log) { LogAccess::impl(log).core->space.erase_heads(); }
 
 }  // namespace varve::inline v0

@@ -64,6 +64,7 @@ bool is_checkpoint_due(const Log& log, std::uint64_t bytes_min) {
   auto& impl = LogAccess::impl(log);
   if (!impl.check_writable() || !impl.appender->check_open()) return false;
   LogCore& core = *impl.core;
+  core.space.expect_checkpoints();
   const auto checkpoint = core.checkpoint.get();
   const Offset from{checkpoint ? checkpoint->offset : core.marks.start.load()};
   const LogEnd end = impl.appender->end();

@@ -8,6 +8,7 @@ target_sources(
   pin_file.cpp
   prefix_trimmer.cpp
   reader_pins.cpp
+  reclaimer.cpp
   sealer.cpp
   segment_ages.cpp
   segment_prefix.cpp

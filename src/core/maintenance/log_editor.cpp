@@ -72,62 +72,80 @@ Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paus
   return prefix;
 }
 
-// New segments reuse the file names from the end on, so these files must go before any append.
-Result<void> remove_truncated(VersionSet& versions) {
-  Manifest manifest = versions.current()->manifest();
-  std::vector<DroppedSegment> truncated = manifest.dropped;
-  std::erase_if(truncated, [&](const auto& one) { return one.base_offset < manifest.next_offset; });
-  VARVE_TRY(remove_in_the_way(*versions.core.storage, manifest, manifest.next_offset,
-                              versions.set_aside()));
-  versions.forget_dropped(truncated);
-  return {};
-}
-
 }  // namespace
 
-// Calls change(pause, change lock) while nothing else uses the log's end or its files.
-Result<void> LogEditor::change_end(
-    const std::function<Result<void>(Appender::Pause&, const MutexLock&)>& change) {
+Result<void> LogEditor::EndChange::commit(const VersionEdit& edit,
+                                          const std::function<Result<void>()>& then) {
+  VARVE_TRY_ASSIGN(changes, pause.commit(edit));
+  // Such offsets may have had other records. A replica's readers have seen none of them.
+  const Offset end{edit.end->next_offset};
+  const bool reuses_offsets = !log.core.replicated && edit.epoch > pause.end().epoch;
+  if (reuses_offsets) log.core.pins.lower_to(end.value);
+  return log.versions.complete([&]() -> Result<void> {
+    if (edit.checkpoint)
+      (void)guarded([&] { log.core.space.release_checkpoint(version->facts->checkpoint); });
+    if (!edit.cuts_files) VARVE_TRY(log.versions.remove_truncated());
+    if (then) VARVE_TRY(then());
+    return reuses_offsets ? log.pins.lower_to(end, lock) : Result<void>();
+  });
+}
+
+Result<std::optional<Changes>> LogEditor::change_end(const MutexLock& lock,
+                                                     const ChangeEnd& change) {
+  std::optional<Changes> changes;
+  VARVE_TRY(appender.paused(lock, [&](Appender::Pause& pause) {
+    EndChange end{*this, pause, lock};
+    auto changed = change(end);
+    changes = std::move(end.changes);
+    return changed;
+  }));
+  return changes;
+}
+
+// The same while nothing else uses the log's files.
+Result<std::optional<Changes>> LogEditor::change_end(const ChangeEnd& change) {
+  std::optional<Changes> changes;
   {
     const MutexLock no_compaction(versions.locks.compaction, core.compactions_waiting);
     const MutexLock no_snapshot(versions.locks.backup);
     const MutexLock lock(versions.locks.change);
     const MutexLock no_removal(versions.locks.removal);
-    const std::uint64_t drops = versions.drop_count();
-    VARVE_TRY(appender.paused(lock, [&](Appender::Pause& pause) { return change(pause, lock); }));
-    if (versions.drop_count() == drops) return {};
+    VARVE_TRY_ASSIGN(changes, change_end(lock, change));
+    if (!changes) return changes;
     appender.discard_spare();
   }
-  files.remove_all();
-  return {};
+  reclaimer.remove_dropped();
+  return changes;
+}
+
+Result<void> LogEditor::truncate_prefix(Offset new_start) {
+  VARVE_TRY(trimmer.truncate_prefix(new_start));
+  return reclaimer.finish_trim();
 }
 
 Result<void> LogEditor::truncate_suffix(Offset new_end) {
-  std::optional<Changes> changes;
-  const auto truncate = [&](Appender::Pause& pause, const MutexLock& lock) -> Result<void> {
+  const auto truncate = [&](EndChange& change) -> Result<void> {
+    const PausedEnd& paused = change.pause.end();
     VARVE_TRY(check_new_end(core, new_end.value));
-    if (new_end.value == pause.end().end.next_offset) return {};
-    VARVE_TRY_ASSIGN(const SegmentPrefix prefix,
-                     prepare_prefix(versions, pause.end(), new_end.value));
+    if (new_end.value == paused.end.next_offset) return {};
+    VARVE_TRY_ASSIGN(const SegmentPrefix prefix, prepare_prefix(versions, paused, new_end.value));
     const std::optional<Rewritten>& copy = prefix.copy;
-    const auto version = versions.current();
-    const std::vector<RolledSegment> unrecorded = pause.end().unrecorded(*version);
-    const VersionEdit edit = truncate_edit(*version, pause.end(), new_end.value, prefix.segments());
-    auto committed = pause.commit(edit);
+    const VersionEdit edit =
+        truncate_edit(*change.version, paused, new_end.value, prefix.segments());
+    auto committed = change.commit(edit, [&]() -> Result<void> {
+      if (copy) VARVE_TRY(put_in_place(versions, *copy));
+      sealer.finish(paused.unrecorded(*change.version), *change.changes);
+      if (prefix.shortened) finish_shortened(core, *prefix.shortened);
+      return {};
+    });
     if (!committed && copy && !core.failure.happened())
       (void)core.storage->remove(compact_name({copy->meta.base_offset}));
-    VARVE_TRY_ASSIGN(changes, std::move(committed));
-    core.pins.lower_to(new_end.value);
-    return versions.complete([&]() -> Result<void> {
-      VARVE_TRY(remove_truncated(versions));
-      if (copy) VARVE_TRY(put_in_place(versions, *copy));
-      sealer.finish(unrecorded, *changes);
-      if (prefix.shortened) finish_shortened(core, *prefix.shortened);
-      return pins.lower_to(new_end, lock);
-    });
+    return committed;
   };
-  VARVE_TRY(change_end(truncate));
+  VARVE_TRY_ASSIGN(const auto changes, change_end(truncate));
   if (!changes) return {};
+  // No later segment names the end of this one any more, so salvage would take a tail for records.
+  (void)guarded([&] { (void)reclaimer.erase_tails(new_end.value); });
   core.events.write(events::suffix_truncated, changes->old_end, new_end,
                     std::uint64_t{changes->removed.size()});
   sealer.report(*changes);
@@ -140,24 +158,20 @@ Result<bool> LogEditor::restart_at(Offset new_start,
                                    const std::optional<CheckpointMeta>& checkpoint,
                                    const PrefixTrimmer::Check& check) {
   if (core.replicated || new_start.value <= core.marks.end.load()) return false;
-  std::optional<Changes> changes;
-  const auto restart = [&](Appender::Pause& pause, const MutexLock& /*lock*/) -> Result<void> {
+  const auto restart = [&](EndChange& change) -> Result<void> {
     versions.locks.change.assume_held();
     VARVE_TRY(check());
-    if (new_start.value <= pause.end().end.next_offset) return {};
+    if (new_start.value <= change.pause.end().end.next_offset) return {};
     const StructureLocks::Deleting deleting(versions.locks);
     VARVE_TRY_ASSIGN(const TrimPass pass, pins.begin_trim());
     if (checkpoint) {
       VARVE_TRY(check_checkpoint_keeps(core, new_start, {checkpoint->trim_offset}));
       VARVE_TRY(check_nothing_pinned(core, pins, new_start));
     }
-    const auto version = versions.current();
-    const VersionEdit edit = restart_edit(*version, pause.end(), new_start.value, checkpoint);
-    VARVE_TRY_ASSIGN(changes, pause.commit(edit));
-    (void)guarded([&] { remove_replaced_checkpoint(core, version->facts->checkpoint); });
-    return {};
+    return change.commit(
+        restart_edit(*change.version, change.pause.end(), new_start.value, checkpoint));
   };
-  VARVE_TRY(change_end(restart));
+  VARVE_TRY_ASSIGN(const auto changes, change_end(restart));
   if (!changes) return false;
   core.events.write(events::records_forgotten, checkpoint ? "checkpoint" : "skip_to",
                     changes->old_start, new_start, std::uint64_t{changes->removed.size()});
@@ -179,39 +193,32 @@ Result<void> LogEditor::drop_commits(Deadline& next) {
            end.next_sequence <= core.needed_entry.load();
   };
   if (!is_unneeded(appender.end())) return {};
-  Changes changes;
-  VARVE_TRY(change_end([&](Appender::Pause& pause, const MutexLock& /*lock*/) -> Result<void> {
-    if (!is_unneeded(pause.end().end)) return {};
-    VersionEdit edit = keep_segments_edit(*versions.current(), pause.end(), 0);
-    edit.epoch = pause.end().epoch;
-    VARVE_TRY_ASSIGN(changes, pause.commit(edit));
-    return versions.complete([&] { return remove_truncated(versions); });
-  }));
-  sealer.report(changes);
+  const auto drop = [&](EndChange& change) -> Result<void> {
+    if (!is_unneeded(change.pause.end().end)) return {};
+    VersionEdit edit = keep_segments_edit(*change.version, change.pause.end(), 0);
+    edit.epoch = change.pause.end().epoch;
+    return change.commit(edit);
+  };
+  VARVE_TRY_ASSIGN(const auto changes, change_end(drop));
+  if (changes) sealer.report(*changes);
   return {};
 }
 
 Result<void> LogEditor::skip_to(Offset new_start) {
   const auto check = [&] { return check_start_keeps_checkpoint(core, new_start); };
   VARVE_TRY_ASSIGN(const bool restarted, restart_at(new_start, std::nullopt, check));
-  return restarted ? Result<void>() : trimmer.truncate_prefix(new_start);
+  return restarted ? Result<void>() : truncate_prefix(new_start);
 }
 
 // The offsets from there on may have had records, so it needs the steps of a suffix truncation.
 Result<void> LogEditor::reset_to(Offset offset) {
-  Changes changes;
-  const auto reset = [&](Appender::Pause& pause, const MutexLock& lock) -> Result<void> {
+  const auto reset = [&](EndChange& change) -> Result<void> {
     VARVE_TRY(check_start_keeps_checkpoint(core, offset));
     VARVE_TRY(check_end_keeps_checkpoint(core, offset));
-    VARVE_TRY_ASSIGN(
-        changes, pause.commit(reuse_offsets_edit(*versions.current(), pause.end(), offset.value)));
-    core.pins.lower_to(offset.value);
-    return versions.complete([&]() -> Result<void> {
-      VARVE_TRY(remove_truncated(versions));
-      return pins.lower_to(offset, lock);
-    });
+    return change.commit(reuse_offsets_edit(*change.version, change.pause.end(), offset.value));
   };
-  VARVE_TRY(change_end(reset));
+  VARVE_TRY_ASSIGN(const auto changed, change_end(reset));
+  const Changes& changes = *changed;
   const std::uint64_t removed = changes.removed.size();
   if (offset.value < changes.old_end)
     core.events.write(events::suffix_truncated, changes.old_end, offset, removed);
@@ -230,7 +237,10 @@ Result<void> LogEditor::store_checkpoint(const CheckpointMeta& checkpoint,
     VARVE_TRY(versions.sync_names());
   }
   VARVE_TRY_ASSIGN(const bool restarted, restart_at({checkpoint.offset}, checkpoint, check));
-  return restarted ? Result<void>() : trimmer.replace_checkpoint(checkpoint, check);
+  if (restarted) return {};
+  VARVE_TRY(trimmer.replace_checkpoint(checkpoint, check));
+  (void)reclaimer.finish_trim();  // the checkpoint counts; the background erases what is left
+  return {};
 }
 
 }  // namespace varve::inline v0::detail

@@ -9,9 +9,9 @@
 #include "append/appender.hpp"
 #include "maintenance/named_pins.hpp"
 #include "maintenance/prefix_trimmer.hpp"
+#include "maintenance/reclaimer.hpp"
 #include "maintenance/sealer.hpp"
 #include "maintenance/segment_ages.hpp"
-#include "varve/detail/version/file_remover.hpp"
 #include "varve/detail/version/version_set.hpp"
 
 namespace varve::inline v0::detail {
@@ -22,6 +22,13 @@ struct LogEditor {
   LogEditor(VersionSet& log_versions, Appender& log_appender)
       : versions(log_versions), appender(log_appender) {}
 
+  // The one sequence that moves the end. It syncs, blocks appends, and calls `change`, which plans
+  // an edit and may commit it. The caller holds the change and removal locks.
+  class EndChange;
+  using ChangeEnd = std::function<Result<void>(EndChange&)>;
+  Result<std::optional<Changes>> change_end(const MutexLock& lock, const ChangeEnd& change);
+
+  Result<void> truncate_prefix(Offset new_start);
   Result<void> truncate_suffix(Offset new_end);
   Result<void> skip_to(Offset new_start);
   Result<void> reset_to(Offset offset);  // see restart_at() in log_store.hpp
@@ -40,18 +47,30 @@ struct LogEditor {
   Appender& appender;
   LogCore& core = versions.core;
   SegmentAges ages{core.segments};
-  FileRemover files{versions};
   NamedPins pins{versions, appender.flusher()};
   Sealer sealer{versions, appender};
-  PrefixTrimmer trimmer{versions, appender, sealer, files, pins, ages};
+  PrefixTrimmer trimmer{versions, appender, sealer, pins, ages};
+  Reclaimer reclaimer{versions, appender, sealer, trimmer};
 
  private:
   Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
                           const PrefixTrimmer::Check& check);
-  Result<void> change_end(
-      const std::function<Result<void>(Appender::Pause&, const MutexLock&)>& change);
+  Result<std::optional<Changes>> change_end(const ChangeEnd& change);
 
   std::atomic<bool> has_only_commits_{false};
+};
+
+class LogEditor::EndChange {
+ public:
+  // Commits the edit, deletes what is in the way of new segments, runs `then`, and lowers the pins.
+  // An error after the commit fails the log.
+  Result<void> commit(const VersionEdit& edit, const std::function<Result<void>()>& then = {});
+
+  LogEditor& log;
+  Appender::Pause& pause;
+  const MutexLock& lock;
+  const CurrentVersion::Pointer version = log.versions.current();  // before the commit
+  std::optional<Changes> changes{};
 };
 
 }  // namespace varve::inline v0::detail

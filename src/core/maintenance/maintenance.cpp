@@ -40,23 +40,18 @@ Result<void> Maintenance::run(Deadline& next) {
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
   note(log_.trimmer.continue_deferred(next));
-  if (const auto dropped = log_.trimmer.drop_oldest(); !dropped.has_value()) note(dropped.error());
+  const bool ahead =
+      core_.options.drop_oldest && core_.tasks.has_threads() && appender_.will_roll();
+  if (const auto dropped = log_.trimmer.drop_oldest(ahead); !dropped.has_value())
+    note(dropped.error());
   note(log_.drop_commits(next));
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
       (log_.trimmer.is_held() || log_.trimmer.has_deferred() || core_.options.delete_consumed))
     be_called_in(next, Room::poll_interval);
   note(sync_when_due(next));
-  remove_when_due(next);
   look_for_disk_space(next);
   return report("housekeeping", std::move(done), run_failed_);
-}
-
-void Maintenance::free_space(Deadline& next) {
-  const std::lock_guard lock(freeing_);
-  if (core_.closed.load()) return;  // the files may belong to another process by now
-  core_.free_files.free_some(next);
-  if (!core_.failure.happened()) appender_.expire_old_bytes(next);
 }
 
 // Returns `result`. A lasting error is reported once, but Errc::no_space every time.
@@ -115,19 +110,6 @@ Result<void> Maintenance::sync_when_due(Deadline& next) {
   return synced;
 }
 
-// Deletes files for at most a quarter of the time, unless the log drops them faster than that.
-void Maintenance::remove_when_due(Deadline& next) {
-  const auto begin = Steady::now();
-  if (core_.options.background == Background::thread && begin < next_removal_.load()) {
-    if (log_.files.pending() != 0) be_called_at(next, next_removal_.load());
-    return;
-  }
-  const std::size_t left = log_.files.remove_some();
-  const auto end = Steady::now();
-  next_removal_ = left > removals_max ? end : end + 3 * (end - begin);
-  if (left != 0) be_called_at(next, next_removal_.load());
-}
-
 // For Log::watch_room and append_async, which do not try the append again themselves.
 void Maintenance::look_for_disk_space(Deadline& next) {
   Room& room = core_.room;
@@ -147,7 +129,7 @@ void Maintenance::look_for_disk_space(Deadline& next) {
     const auto reserved = appender_.reserve_append(wanted);
     return reserved || reserved.error() != Errc::no_space;  // the append reports other errors
   };
-  if (!room.is_log_full() && (has_space() || (make_room() && has_space())))
+  if (!room.is_log_full() && (has_space() || (log_.reclaimer.free_now() && has_space())))
     room.note_disk_free();
   else
     be_called_in(next, Room::poll_interval);
@@ -159,36 +141,12 @@ bool Maintenance::trim_now() {
   (void)log_.trimmer.apply_retention(ignored);
   (void)log_.trimmer.continue_deferred(ignored);
   const bool has_dropped = log_.trimmer.drop_oldest().value_or(false);
-  log_.files.remove_all();
+  log_.reclaimer.remove_dropped();
   Feature* const compaction = features_.find(Slot::compaction);
   if (core_.room.is_log_full() && core_.options.background == Background::manual &&
       !core_.replicated && compaction != nullptr && !compaction->runs_here())
     (void)compaction->tick();
   return has_dropped;
-}
-
-// Also deletes the active segment, which may be all that the log has on a small disk.
-bool Maintenance::delete_consumed_now() {
-  if (!core_.options.delete_consumed) return false;
-  const std::uint64_t start = core_.marks.start.load();
-  const SegmentMeta active = appender_.active_meta();
-  if (active.base_offset < active.end_offset && log_.trimmer.is_consumed(active.end_offset))
-    (void)log_.sealer.seal_all();
-  trim_now();
-  return core_.marks.start.load() != start;
-}
-
-bool Maintenance::make_room() {
-  const bool consumed = delete_consumed_now();
-  bool removed = log_.files.remove_all() || consumed;
-  removed = core_.free_files.free_all() || removed;
-  const SegmentMeta active = appender_.active_meta();
-  const bool all_trimmed =
-      active.base_offset < active.end_offset && active.end_offset <= core_.marks.start.load();
-  if (!all_trimmed || !log_.sealer.seal_all() || !log_.trimmer.drop_spent()) return removed;
-  log_.files.remove_all();
-  core_.free_files.free_all();
-  return true;
 }
 
 void Maintenance::warn_of_clock_skew() {
@@ -203,6 +161,6 @@ void Maintenance::warn_of_clock_skew() {
     core_.events.write(events::clock_skew, age_at(log_ms, now));
 }
 
-void Maintenance::wait_for_others() { const std::scoped_lock lock(preparing_, freeing_); }
+void Maintenance::wait_for_others() { const std::lock_guard lock(preparing_); }
 
 }  // namespace varve::inline v0::detail

@@ -27,20 +27,14 @@ class Maintenance {
     return prepare_failed_.load() && !core_.failure.happened() && !core_.closed.load();
   }
 
-  // Rolls, seals, trims, syncs and deletes files, as far as each is due.
+  // Rolls, seals, trims and syncs, as far as each is due.
   Result<void> run(Deadline& next);
-
-  // Frees a step of the space that deleted records still take.
-  void free_space(Deadline& next);
 
   // For a full log: applies retention and deferred trims on the calling thread, so that no append
   // is refused only because the background is behind. Errors are left for run() to report. With
   // Background::manual it also compacts a log that is still full. Returns whether
   // Options::drop_oldest has made room, which other threads may have used since.
   bool trim_now();
-
-  // For a full disk: deletes at once what was truncated or consumed. Returns whether there was any.
-  bool make_room();
 
   // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
   void warn_of_clock_skew();
@@ -54,9 +48,7 @@ class Maintenance {
   Result<void> prepare_files();
   Result<void> roll_when_old(Deadline& next);
   Result<void> sync_when_due(Deadline& next);
-  void remove_when_due(Deadline& next);
   void look_for_disk_space(Deadline& next);
-  bool delete_consumed_now();
   Result<void> report(std::string_view task, Result<void> result, std::atomic<bool>& failed);
 
   LogEditor& log_;
@@ -64,13 +56,11 @@ class Maintenance {
   LogCore& core_;
   Appender& appender_;
   std::mutex preparing_;
-  std::mutex freeing_;
   // Each is set from the first report of a failure until the task succeeds again.
   std::atomic<bool> prepare_failed_{false};
   std::atomic<bool> run_failed_{false};
   std::atomic<bool> clock_skewed_{false};
   std::atomic<Steady::time_point> last_sync_{Steady::now()};
-  std::atomic<Steady::time_point> next_removal_{};
 };
 
 }  // namespace varve::inline v0::detail

@@ -62,12 +62,6 @@ Result<void> PrefixTrimmer::truncate_prefix(Offset new_start) {
     if (target == start && !is_worth_sealing(target) && !has_spent()) return {};
     VARVE_TRY(make_removable(target));
     auto trimmed = trim_to(target.value);
-    if (!trimmed && trimmed.error() == Errc::no_space) {
-      // The manifest may not list the active segment yet, and then only sealing finds its index.
-      VARVE_TRY(sealer_.seal_all());
-      trimmed = trim_to(target.value);
-    }
-    if (trimmed) files_.remove_all();
     if (trimmed || !is_conflict(trimmed.error())) return trimmed;
   }
 }
@@ -98,10 +92,7 @@ bool PrefixTrimmer::is_worth_sealing(Offset new_start) const {
 }
 
 Result<void> PrefixTrimmer::trim_to(std::uint64_t new_start) {
-  MutexLock lock(versions_.locks.change);
-  VARVE_TRY_ASSIGN(const Changes changes, commit(plan(new_start, core_.checkpoint.get())));
-  lock.unlock();
-  report(changes, "truncate_prefix");
+  VARVE_TRY(trim(Deletion::truncation, [&] { return Wanted{new_start, "truncate_prefix"}; }));
   return {};
 }
 
@@ -114,24 +105,13 @@ Result<void> PrefixTrimmer::replace_checkpoint(const std::optional<CheckpointMet
     VARVE_TRY(make_removable({checkpoint_limit(*checkpoint)}));
     VARVE_TRY(appender_.flusher().wait_durable(checkpoint->offset, std::nullopt, true));
   }
-  Changes changes;
-  std::optional<CheckpointMeta> previous;
-  {
-    // A running pass may reach beyond the checkpoint.
-    const MutexLock no_compaction(versions_.locks.compaction, core_.compactions_waiting);
-    const MutexLock lock(versions_.locks.change);
+  const auto wanted = [&]() -> Result<Wanted> {
     VARVE_TRY(check());
-    previous = core_.checkpoint.get();
-    if (!previous && !checkpoint) return {};
-    const StructureLocks::Deleting deleting(versions_.locks);
-    VARVE_TRY_ASSIGN(const TrimPass pass, pins_.begin_trim());
-    VersionEdit edit = plan(checkpoint ? checkpoint_limit(*checkpoint) : 0, checkpoint);
-    edit.checkpoint.emplace(checkpoint);
-    VARVE_TRY_ASSIGN(changes, commit(edit));
-  }
-  remove_replaced_checkpoint(core_, previous);
-  report(changes, "checkpoint");
-  files_.remove_all();
+    Wanted replaced{checkpoint ? checkpoint_limit(*checkpoint) : 0, "checkpoint"};
+    if (checkpoint || core_.checkpoint.get()) replaced.checkpoint.emplace(checkpoint);
+    return replaced;
+  };
+  VARVE_TRY(trim(Deletion::checkpoint, wanted, /*replaces_checkpoint=*/true));
   if (!checkpoint || has_deferred()) core_.tasks.wake(Work::maintain);
   return {};
 }
@@ -184,25 +164,16 @@ Result<void> PrefixTrimmer::continue_deferred(Deadline& next) {
   }
   const auto start = deferred_start();
   auto trimmed = start ? make_removable({*start}) : Result<void>();
-  if (trimmed) trimmed = trim_deferred();
+  const auto wanted = [&] {
+    const std::uint64_t to = std::min(deferred_start().value_or(0), core_.marks.durable.load());
+    return Wanted{to, to <= requested_start() ? "truncate_prefix" : "checkpoint"};
+  };
+  if (trimmed)
+    if (const auto changes = trim(Deletion::checkpoint, wanted); !changes)
+      trimmed = changes.error();
   // Nothing wakes this when the replicator releases entries or a Pin moves.
   if (has_deferred()) be_called_in(next, std::chrono::seconds(1));
   return trimmed;
-}
-
-Result<void> PrefixTrimmer::trim_deferred() {
-  Changes changes;
-  {
-    const MutexLock lock(versions_.locks.change);
-    const StructureLocks::Deleting deleting(versions_.locks);
-    VARVE_TRY_ASSIGN(const TrimPass pass, pins_.begin_trim());
-    const auto start = deferred_start();
-    if (!start) return {};
-    const std::uint64_t durable = core_.marks.durable.load();
-    VARVE_TRY_ASSIGN(changes, commit(plan(std::min(*start, durable), core_.checkpoint.get())));
-  }
-  report(changes, changes.start <= requested_start() ? "truncate_prefix" : "checkpoint");
-  return {};
 }
 
 // ---- retention ---------------------------------------------------------------------------------
@@ -269,12 +240,9 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   }
   const Deletion cause = due.consumed > due.expired ? Deletion::consumption : Deletion::retention;
 
-  Changes changes;
   std::optional<Held> new_hold;
-  {
-    const MutexLock lock(versions_.locks.change);
-    const StructureLocks::Deleting deleting(versions_.locks);
-    VARVE_TRY_ASSIGN(const TrimPass pass, pins_.begin_trim());
+  const auto changes = trim(cause, [&]() -> Result<Wanted> {
+    versions_.locks.change.assume_held();
     const auto checkpoint = core_.checkpoint.get();
     VARVE_TRY_ASSIGN(HoldList holds, with_pin_holds(checkpoint_holds(checkpoint), core_, pins_,
                                                     time, due.sealed.front().end_offset));
@@ -287,45 +255,57 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
     if (allowed.offset < wanted)
       be_called_in(next, hold_poll_interval(retention, core_.replicated || pins_.has_readers()));
 
-    const std::uint64_t start = whole_segments_below(due.sealed, std::min(wanted, allowed.offset));
-    VersionEdit edit = plan(start, checkpoint);
-    edit.truncations = due.truncations;
-    auto committed = commit(edit);
-    if (!committed && !is_conflict(committed.error())) return committed.error();
-    if (!committed) be_called_in(next, std::chrono::milliseconds(1));
-    changes = std::move(committed).value_or(Changes{});
     // Before a named pin can move again, because a move wakes maintenance only if is_held().
     const auto held =
         pinned < due.expired ? std::optional(Held{pinned, due.expired}) : std::nullopt;
     core_.retention_held = held.has_value();
     if (!held) warned_bytes_ = 0;
     if (std::exchange(held_, held) != held) new_hold = held;
-  }
-  report(changes, changes.start <= due.expired ? "retention" : "delete_consumed");
+    const std::uint64_t start = whole_segments_below(due.sealed, std::min(wanted, allowed.offset));
+    return Wanted{start, start <= due.expired ? "retention" : "delete_consumed", due.truncations};
+  });
+  if (!changes && !is_conflict(changes.error())) return changes.error();
+  if (!changes) be_called_in(next, std::chrono::milliseconds(1));
   if (new_hold) warn_of_hold(retention, *new_hold);
   return {};
 }
 
-Result<bool> PrefixTrimmer::drop_oldest() {
+// The end of the oldest segments without which the log is not full, or zero. See Room::set_sealed.
+std::uint64_t PrefixTrimmer::end_of_excess(bool ahead) const {
+  const Options& options = core_.options;
+  const auto list = core_.current.list();
+  std::uint64_t bytes = std::uint64_t{options.segment_bytes} * (ahead ? 2 : 1);
+  for (const SegmentMeta& meta : list->sealed) bytes += meta.end_position;
+  std::uint64_t end = 0;
+  for (const SegmentMeta& meta : list->sealed) {
+    bytes -= meta.end_position;
+    if (bytes + std::min(meta.end_position, options.segment_bytes) <= options.log_bytes_max) break;
+    end = meta.end_offset;
+  }
+  return end;
+}
+
+Result<bool> PrefixTrimmer::drop_oldest(bool ahead) {
   if (!core_.options.drop_oldest) return false;
-  while (core_.room.is_log_full()) {
+  for (; core_.room.is_log_full() || (ahead && end_of_excess(ahead) != 0); ahead = false) {
     VARVE_TRY(sealer_.seal_rolled());
-    MutexLock lock(versions_.locks.change);
-    const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
-    if (!core_.room.is_log_full() || sealed.empty()) continue;  // other threads were faster
-    const std::uint64_t end = sealed.front().end_offset;
-    const HoldList holds = structural_holds(core_);
-    const DeletionLimit allowed = limit(Deletion::truncation, holds);
-    core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
-    if (allowed.offset < end) return false;
-    const auto pinned = with_pin_holds({}, core_, pins_, core_.clock.read());
-    const std::uint64_t consumed = pinned ? consumed_offset(*pinned) : 0;
-    VARVE_TRY_ASSIGN(const Changes changes, commit(plan(end, core_.checkpoint.get())));
+    std::uint64_t consumed = 0;
+    bool is_held = false;
+    const auto wanted = [&] {
+      const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
+      const std::uint64_t end = end_of_excess(ahead);  // zero if other threads were faster
+      const HoldList holds = structural_holds(core_);
+      const DeletionLimit allowed = limit(Deletion::truncation, holds);
+      core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
+      is_held = allowed.offset < end;
+      const auto pinned = with_pin_holds({}, core_, pins_, core_.clock.read());
+      consumed = pinned ? consumed_offset(*pinned) : 0;
+      return Wanted{whole_segments_below(sealed, std::min(end, allowed.offset)), "drop_oldest"};
+    };
+    VARVE_TRY_ASSIGN(const Changes changes, trim(Deletion::truncation, wanted));
     core_.counters.dropped.add(changes.start -
                                std::clamp(consumed, changes.old_start, changes.start));
-    lock.unlock();
-    report(changes, "drop_oldest");
-    if (changes.removed.empty()) return false;
+    if (is_held) return !core_.room.is_log_full();
   }
   return true;
 }
@@ -346,29 +326,47 @@ void PrefixTrimmer::warn_of_hold(const Retention& retention, const Held& held) {
 
 // ---- committing --------------------------------------------------------------------------------
 
-// What stops a truncation stops every trim. `checkpoint` is the one that the log will then have.
-VersionEdit PrefixTrimmer::plan(std::uint64_t new_start,
-                                const std::optional<CheckpointMeta>& checkpoint) const {
-  const HoldList holds = with_replication_holds(checkpoint_holds(checkpoint), core_);
-  VersionEdit edit =
-      trim_edit(*versions_.current(), new_start, limit(Deletion::truncation, holds).offset);
-  edit.keeps_epoch = pins_.has_readers();
-  if (core_.options.drop_oldest) edit.epochs_min = buffer_epochs_min;
-  return edit;
-}
-
-Result<Changes> PrefixTrimmer::commit(const VersionEdit& edit) {
-  if (core_.failure.happened()) return core_.failure.answer();
-  const bool changes_nothing =
-      edit.start == core_.marks.start.load() && edit.removed.empty() && !edit.checkpoint;
-  return changes_nothing ? Changes{} : versions_.commit(edit);
-}
-
-void PrefixTrimmer::report(const Changes& changes, std::string_view cause) const {
+Result<Changes> PrefixTrimmer::trim(Deletion cause, const std::function<Result<Wanted>()>& wanted,
+                                    bool replaces_checkpoint) {
+  Changes changes;
+  std::string_view event;
+  {
+    // A running pass may reach beyond the checkpoint.
+    std::optional<MutexLock> no_compaction;
+    if (replaces_checkpoint)
+      no_compaction.emplace(versions_.locks.compaction, core_.compactions_waiting);
+    const MutexLock lock(versions_.locks.change);
+    std::optional<StructureLocks::Deleting> deleting;
+    if (stops(HoldKind::pin, cause)) deleting.emplace(versions_.locks);
+    VARVE_TRY_ASSIGN(const TrimPass pass, deleting ? pins_.begin_trim() : TrimPass());
+    VARVE_TRY_ASSIGN(const Wanted asked, wanted());
+    VARVE_TRY_ASSIGN(changes, commit(asked));
+    event = asked.event;
+  }
   if (changes.old_start != changes.start)
-    core_.events.write(events::records_forgotten, cause, changes.old_start, changes.start,
+    core_.events.write(events::records_forgotten, event, changes.old_start, changes.start,
                        std::uint64_t{changes.removed.size()});
   sealer_.report(changes);
+  return changes;
+}
+
+// What stops a truncation stops every trim.
+Result<Changes> PrefixTrimmer::commit(const Wanted& wanted) {
+  if (core_.failure.happened()) return core_.failure.answer();
+  const auto previous = core_.checkpoint.get();
+  const HoldList holds =
+      with_replication_holds(checkpoint_holds(wanted.checkpoint.value_or(previous)), core_);
+  VersionEdit edit =
+      trim_edit(*versions_.current(), wanted.start, limit(Deletion::truncation, holds).offset);
+  edit.keeps_epoch = pins_.has_readers();
+  if (core_.options.drop_oldest) edit.epochs_min = buffer_epochs_min;
+  edit.truncations = wanted.truncations;
+  edit.checkpoint = wanted.checkpoint;
+  if (edit.start == core_.marks.start.load() && edit.removed.empty() && !edit.checkpoint)
+    return Changes{};
+  VARVE_TRY_ASSIGN(Changes changes, versions_.commit(edit));
+  if (edit.checkpoint) (void)guarded([&] { core_.space.release_checkpoint(previous); });
+  return changes;
 }
 
 }  // namespace varve::inline v0::detail

@@ -13,26 +13,24 @@
 #include "maintenance/named_pins.hpp"
 #include "maintenance/sealer.hpp"
 #include "maintenance/segment_ages.hpp"
-#include "varve/detail/version/file_remover.hpp"
 #include "varve/detail/version/version_set.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
 
-// Thread-safe. The caller holds no lock.
+// Thread-safe. The caller holds no lock. The dropped files are left to the Reclaimer.
 class PrefixTrimmer {
  public:
-  PrefixTrimmer(VersionSet& versions, Appender& appender, Sealer& sealer, FileRemover& files,
-                const NamedPins& pins, SegmentAges& ages)
+  PrefixTrimmer(VersionSet& versions, Appender& appender, Sealer& sealer, const NamedPins& pins,
+                SegmentAges& ages)
       : versions_(versions),
         core_(versions.core),
         appender_(appender),
         sealer_(sealer),
-        files_(files),
         pins_(pins),
         ages_(ages) {}
 
-  // Moves the start towards `new_start` as far as replication allows, and deletes the files below.
+  // Moves the start towards `new_start` as far as replication allows.
   Result<void> truncate_prefix(Offset new_start);
 
   // Replaces or removes the checkpoint, and in the same commit moves the start as far as allowed
@@ -42,16 +40,17 @@ class PrefixTrimmer {
                                   const Check& check);
 
   // Drops the segments that retention or Options::delete_consumed give up, and those below the
-  // start. Lowers `next` to when there may be more. Leaves the files to the FileRemover.
+  // start. Lowers `next` to when there may be more.
   Result<void> apply_retention(Deadline& next);
 
   // Continues a checkpoint's trim, or a replica's truncate_prefix, that a hold has stopped.
   Result<void> continue_deferred(Deadline& next);
   bool has_deferred() const;
 
-  // Applies Options::drop_oldest if the log is full. Leaves the files to the FileRemover.
-  // Returns whether such a log had room in the end. Other threads may have used it since.
-  Result<bool> drop_oldest();
+  // Applies Options::drop_oldest if the log is full.
+  // With `ahead`, also if the next roll would fill it. Returns whether such a log had room in the
+  // end. Other threads may have used it since.
+  Result<bool> drop_oldest(bool ahead = false);
 
   // Whether a sealed segment lies wholly below the start: the start passed it while it was active.
   bool has_spent() const;
@@ -81,24 +80,33 @@ class PrefixTrimmer {
     bool operator==(const Held&) const = default;
   };
 
+  // What a trim asks for. The holds that stop every deletion are applied to it afterwards.
+  struct Wanted {
+    std::uint64_t start = 0;
+    std::string_view event{};                    // the cause that is logged
+    std::optional<std::uint64_t> truncations{};  // see VersionEdit
+    std::optional<std::optional<CheckpointMeta>> checkpoint{};
+  };
+  // The one sequence that moves the start. `wanted` is called under the change lock, and if pins stop
+  // that `cause`, while none can be added. `replaces_checkpoint` also waits for a compaction pass.
+  Result<Changes> trim(Deletion cause, const std::function<Result<Wanted>()>& wanted,
+                       bool replaces_checkpoint = false);
+  Result<Changes> commit(const Wanted& wanted) VARVE_REQUIRES(versions_.locks.change);
+
   Result<Due> find_due(const Retention& retention, LogTime time, Deadline& next);
   void warn_of_hold(const Retention& retention, const Held& held);
   std::uint64_t checkpoint_limit(const CheckpointMeta& checkpoint, std::uint64_t enough = 0) const;
   std::uint64_t requested_start() const;
   std::optional<std::uint64_t> deferred_start() const;
-  Result<void> trim_deferred();
+  std::uint64_t end_of_excess(bool ahead) const;
   bool is_worth_sealing(Offset new_start) const;
   Result<void> make_removable(Offset new_start);
   Result<void> trim_to(std::uint64_t new_start);
-  VersionEdit plan(std::uint64_t new_start, const std::optional<CheckpointMeta>& checkpoint) const;
-  Result<Changes> commit(const VersionEdit& edit) VARVE_REQUIRES(versions_.locks.change);
-  void report(const Changes& changes, std::string_view cause) const;
 
   VersionSet& versions_;
   LogCore& core_;
   Appender& appender_;
   Sealer& sealer_;
-  FileRemover& files_;
   const NamedPins& pins_;
   SegmentAges& ages_;
   std::optional<Held> held_ VARVE_GUARDED_BY(versions_.locks.change);

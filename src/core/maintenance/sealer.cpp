@@ -131,7 +131,7 @@ Result<Offset> Sealer::roll_and_seal() {
 
 void Sealer::finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const {
   for (const auto& [meta, writer] : unrecorded) {
-    if (!has_segment(changes.sealed, meta.id)) continue;  // FreeFiles frees the others
+    if (!has_segment(changes.sealed, meta.id)) continue;  // DiskSpace frees the others
     writer->release_rest();
     (void)write_index(*writer, meta);
   }

@@ -22,11 +22,34 @@ std::uint64_t shortened_bytes_min(const Options& options) noexcept {
   return *options.reuse_segments ? 0 : ~std::uint64_t{0};
 }
 
-class PrefixCopier {
+// Whether the frame has records below `begin_offset`, and can be written again without them. A batch
+// from Log::submit cannot, because it may carry more than its records.
+bool can_cut(const Options& options, const Frame& stored, std::uint64_t begin_offset) {
+  if (stored.count == 0 || stored.header.base_offset >= begin_offset) return false;
+  std::vector<std::byte> decrypted, unpacked;
+  const auto frame = decrypt_frame(stored, {}, options.codecs, options.cipher.get(), decrypted);
+  if (!frame) return false;
+  const auto prefix = frame->header.is_compressed()
+                          ? parse_compressed_prefix(frame->body, frame->count)
+                          : std::nullopt;
+  const Codec* const codec =
+      prefix && prefix->codec ? find_codec(options.codecs, *prefix->codec) : nullptr;
+  if (codec != nullptr && !codec->can_compress()) return false;
+  const auto native = native_body(*frame, {}, options.codecs, unpacked);
+  const auto records = native ? FrameRecords::parse(*frame, *native) : std::nullopt;
+  return records && records->offset_of(0) < begin_offset;
+}
+
+// Copies the records of a segment that lie in a range of offsets.
+class RangeCopier {
  public:
-  PrefixCopier(const Options& options, const SegmentFile& from, SegmentOutput& to,
-               std::uint64_t end_offset)
-      : options_(options), from_(from), to_(to), end_offset_(end_offset) {}
+  RangeCopier(const Options& options, const SegmentFile& from, SegmentOutput& to,
+              std::uint64_t end_offset, std::uint64_t begin_offset = 0)
+      : options_(options),
+        from_(from),
+        to_(to),
+        end_offset_(end_offset),
+        begin_offset_(begin_offset) {}
 
   // Copies the frames after `shortened`, or all if that is null. Returns the next sequence number.
   Result<std::uint64_t> copy(const SegmentMeta& segment, const SegmentMeta* shortened,
@@ -59,6 +82,18 @@ class PrefixCopier {
     return end.sequence;
   }
 
+  // Copies all frames from the one at which `walk` stands.
+  Result<void> copy_rest(SegmentWalk walk, Position end) {
+    while (walk.state().position < end) {
+      VARVE_TRY_ASSIGN(const Frame frame, walk.read());
+      if (!frame.good()) return damaged(frame);
+      walk.accept(frame);
+      VARVE_TRY(copy_frame(frame, walk.state()));
+    }
+    if (!from_.mapping->faulted()) return {};
+    return Error(std::make_error_code(std::errc::io_error), from_.name + ": cannot be read");
+  }
+
  private:
   Error damaged(const Frame& frame) const {
     return damage_error(from_.name, "the frame at position " +
@@ -70,7 +105,8 @@ class PrefixCopier {
   Result<std::uint64_t> copy_frame(const Frame& frame, const SegmentState& after) {
     const FrameHeader& header = frame.header;
     const FrameFields fields = FrameFields::like(header, header.flags);
-    if (after.next_offset <= end_offset_ && frame.state == FrameState::sealed) {
+    if (after.next_offset <= end_offset_ && frame.state == FrameState::sealed &&
+        !can_cut(options_, frame, begin_offset_)) {
       const std::uint32_t span = header.is_compacted() ? header.sync_lag : sync_lag_unknown;
       VARVE_TRY(to_.append(fields, frame.body, frame.count, span, after.newest_ms));
       return after.next_sequence;
@@ -82,7 +118,7 @@ class PrefixCopier {
     return after.next_sequence;
   }
 
-  // Re-encodes a frame that crosses the new end or that a crash left open.
+  // Re-encodes a frame that crosses an end of the range or that a crash left open.
   Result<std::uint64_t> copy_records(const Frame& stored) {
     std::vector<std::byte> decrypted, unpacked;
     VARVE_TRY_ASSIGN(const Frame frame, decrypt_frame(stored, from_.name, options_.codecs,
@@ -103,6 +139,7 @@ class PrefixCopier {
     for (std::uint32_t i = 0; i < frame.count && records->offset_of(i) < end_offset_; ++i) {
       const Bytes before = left;
       if (!decode_record(left, judged.base_time_ms, record)) return damaged(frame);
+      if (records->offset_of(i) < begin_offset_) continue;
       judged.kept.push_back({records->offset_of(i), before.first(before.size() - left.size())});
       judged.bytes += judged.kept.back().bytes.size();
       judged.newest_ms =
@@ -121,13 +158,15 @@ class PrefixCopier {
   const SegmentFile& from_;
   SegmentOutput& to_;
   const std::uint64_t end_offset_;
+  const std::uint64_t begin_offset_;
 };
 
-// Ends the segment after its last whole frame below `end_offset`. Nullopt: all is to be copied, which
+// Ends the segment before the frame with the last record below `end_offset`. The copy of that frame
+// names this end, so that salvage finds it without a manifest. Nullopt: all is to be copied, which
 // also reports damage.
 std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offset,
                                  const Options& options) {
-  const auto entry = segment.find(Offset{end_offset});
+  const auto entry = segment.find(Offset{end_offset - 1});
   if (!entry || entry->position < shortened_bytes_min(options) ||
       entry->position % frame_alignment != 0)
     return std::nullopt;
@@ -140,7 +179,7 @@ std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offse
     const auto frame = walk.read();
     if (!frame || frame->state != FrameState::sealed) break;
     walk.accept(*frame);
-    if (walk.state().next_offset > end_offset) break;
+    if (walk.state().next_offset >= end_offset) break;
   }
   if (end.next_offset == segment.meta().base_offset) return std::nullopt;
 
@@ -157,8 +196,8 @@ std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offse
 Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentMeta* shortened,
                               std::uint64_t end_offset, std::int64_t append_time_ms) {
   const SegmentMeta& segment = from.meta();
-  const SegmentHeader header =
-      compacted_header(core, now_ms(core.options.environment.get(), Precision::exact));
+  const SegmentHeader header = compacted_header(
+      core.log, core.options, now_ms(core.options.environment.get(), Precision::exact));
 
   Rewritten made;
   SegmentMeta& meta = made.meta = segment;
@@ -173,7 +212,7 @@ Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentM
   VARVE_TRY_ASSIGN(const auto file,
                    core.storage->open(compact_name({meta.base_offset}), OpenMode::create));
   SegmentOutput output(*file, header, made.index.get());
-  VARVE_TRY_ASSIGN(meta.end_sequence, PrefixCopier(core.options, *from.file(), output, end_offset)
+  VARVE_TRY_ASSIGN(meta.end_sequence, RangeCopier(core.options, *from.file(), output, end_offset)
                                           .copy(segment, shortened, append_time_ms));
   VARVE_TRY(output.finish());
   meta.id = header.id;
@@ -184,6 +223,23 @@ Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentM
   // of the original.
   meta.replaced = Replaced{meta.end_position, meta.id, meta.end_position};
   return made;
+}
+
+// The first frame that reaches beyond `start`, or has no record and stands at it. Damage before it
+// does not matter.
+Result<Frame> first_kept(const Segment& segment, const FrameReader& frames, std::uint64_t start) {
+  const auto entry = segment.find(Offset{start - 1});
+  for (Position at{entry ? entry->position : segment_header_bytes};;) {
+    VARVE_TRY_ASSIGN(const auto frame, frames.probe(at, segment.end()));
+    if (!frame || frame->header.base_offset > start)
+      return advised(damage_error(segment.meta().name(), "the first record is damaged"),
+                     "; truncate the prefix beyond it, or run `varve salvage`");
+    const auto gap = frame->good() ? parse_gap(*frame) : std::nullopt;
+    if (frame->header.base_offset == start ||
+        (gap ? gap->next_offset : frame->end_offset()) > start)
+      return *frame;
+    at = frame->good() ? frame->end() : frame->position + frame_alignment;
+  }
 }
 
 }  // namespace
@@ -203,18 +259,56 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
   if (may_shorten) prefix.shortened = shorten(from, end_offset, core.options);
   const SegmentMeta* const shortened = prefix.shortened ? &prefix.shortened->meta : nullptr;
   const std::uint64_t base_offset = shortened ? shortened->end_offset : segment.base_offset;
-  if (base_offset == end_offset) return prefix;
   auto copy = copy_prefix(core, from, shortened, end_offset, append_time_ms);
   if (!copy) (void)core.storage->remove(compact_name({base_offset}));
   VARVE_TRY_ASSIGN(prefix.copy, std::move(copy));
   return prefix;
 }
 
+Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
+                                                   const Options& options,
+                                                   const SegmentMeta& segment,
+                                                   std::uint64_t start) {
+  VARVE_TRY_ASSIGN(const Segment from,
+                   Segment::open(storage, segment, log, options.index_interval_bytes));
+  const SegmentFrames frames = from.frames();
+  VARVE_TRY_ASSIGN(const Frame first, first_kept(from, frames.reader(), start));
+  if (first.header.base_offset == segment.base_offset && !can_cut(options, first, start))
+    return std::optional<Rewritten>();
+
+  const SegmentHeader header = compacted_header(log, options, from.file()->header.created_ms);
+  Rewritten made{segment, {segment}, std::make_unique<GrowingIndex>(options.index_interval_bytes)};
+  SegmentMeta& meta = made.meta;
+  meta.id = header.id;
+  meta.base_offset = first.header.base_offset;
+  meta.base_sequence = first.header.sequence;
+  meta.replaced = Replaced{segment.next_position() - segment.base_position, segment.named_id(),
+                           segment.named_end()};
+  const std::string name = compact_name({meta.base_offset});
+  VARVE_TRY_ASSIGN(const auto file, storage.open(name, OpenMode::create));
+  SegmentOutput output(*file, header, made.index.get());
+  const SegmentWalk walk(frames.reader(), {first.position, meta.base_offset, meta.base_sequence});
+  auto copied = file->allocate(from.end() - first.position);  // a full disk says so before it fills
+  if (copied)
+    copied = RangeCopier(options, *from.file(), output, segment.end_offset, start)
+                 .copy_rest(walk, from.end());
+  if (copied) copied = file->resize(output.position().value);
+  if (copied) copied = output.finish();
+  if (!copied) {
+    (void)storage.remove(name);
+    return copied.error();
+  }
+  meta.end_position = static_cast<std::uint32_t>(output.position().value);
+  meta.newest_ms = output.newest_ms();
+  return std::optional(std::move(made));
+}
+
 void finish_shortened(LogCore& core, const Rewritten& shortened) {
   const SegmentMeta& meta = shortened.meta;
   (void)store_index(*core.storage, *shortened.index, {meta.base_offset},
                     {core.log, meta.id, meta.end_position});  // optional
-  if (const auto file = core.storage->stat(meta.name())) core.free_files.add_tail(meta, file->size);
+  if (const auto file = core.storage->stat(meta.name()))
+    core.space.add_tail(meta, file->size, /*is_new=*/true);
 }
 
 }  // namespace varve::inline v0::detail

@@ -1,5 +1,5 @@
-// What Log::truncate_suffix keeps of the segment that holds the new end. Readers and hard-linked
-// snapshots share its file, so nothing in it is overwritten.
+// What stays of the segment that holds a log's new end or start. Readers and hard-linked snapshots
+// share its file, so nothing in it is overwritten.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@
 
 namespace varve::inline v0::detail {
 
-// The whole frames stay where they are, and the records of a frame that is cut are copied. A short
-// prefix is copied entirely, so that truncations do not leave many small segments.
+// The last frame that keeps records is copied, and those before it stay where they are. A short
+// prefix is copied entirely.
 struct SegmentPrefix {
   std::optional<Rewritten> shortened{};  // the same segment and file with an earlier end
   std::optional<Rewritten> copy{};       // a compacted segment after it
@@ -36,7 +36,14 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
                                           const std::optional<Index>& index,
                                           std::uint64_t end_offset, std::int64_t append_time_ms);
 
-// Once the manifest lists the segment: writes its index, and frees the rest of its file later.
+// Durably writes the sealed `segment` without its records below `start`, which is inside it, to
+// `<base>.compact`. The copy begins with the frame that holds `start`. That frame stays whole if it
+// came from Log::submit, or if `options` lack its codec or key. Nullopt: nothing can be left out.
+Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
+                                                   const Options& options,
+                                                   const SegmentMeta& segment, std::uint64_t start);
+
+// Once the manifest lists the segment: writes its index, and tells DiskSpace of its tail.
 void finish_shortened(LogCore& core, const Rewritten& shortened);
 
 }  // namespace varve::inline v0::detail

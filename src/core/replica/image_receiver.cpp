@@ -70,8 +70,8 @@ Result<void> ImageReceiver::add_frame(const Frame& frame, const SegmentState& af
 }
 
 Result<void> ImageReceiver::begin_segment(const FrameHeader& first) {
-  const SegmentHeader header =
-      compacted_header(core_, now_ms(core_.options.environment.get(), Precision::exact));
+  const SegmentHeader header = compacted_header(
+      core_.log, core_.options, now_ms(core_.options.environment.get(), Precision::exact));
   SegmentMeta& meta = segments_.emplace_back();
   meta.id = header.id;
   meta.base_offset = first.base_offset;

@@ -40,7 +40,6 @@ ReplicaWriter::ReplicaWriter(LogImpl& log, Cleaner& cleaner, std::shared_ptr<Rep
       editor_(*log.editor),
       versions_(*log.versions),
       appender_(*log.appender),
-      maintenance_(*log.maintenance),
       cleaner_(cleaner),
       state_(std::move(state)),
       reader_(*core_, appender_),
@@ -59,7 +58,7 @@ ReplicaWriter::ReplicaWriter(LogImpl& log, Cleaner& cleaner, std::shared_ptr<Rep
 // ---- the start of the log ----------------------------------------------------------------------
 
 Result<void> ReplicaWriter::truncate_prefix(Offset new_start) {
-  VARVE_TRY(editor_.trimmer.truncate_prefix(new_start));
+  VARVE_TRY(editor_.truncate_prefix(new_start));
   if (new_start.value <= std::max(core_->marks.start.load(), core_->requested_start.load()))
     return {};
   const auto wanted = [&] { return std::min(new_start.value, core_->marks.end.load()); };
@@ -170,7 +169,7 @@ Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
       std::exchange(lacks_room_, !appended && appended.error() == Errc::no_space);
   if (lacks_room_) {
     if (!lacked_room) core_->tell_trouble(stored.error());  // it is tried again and again
-    (void)maintenance_.make_room();                         // for the next try
+    (void)editor_.reclaimer.free_now();                     // for the next try
   }
   // Whoever records what rolls may be behind, or there is nobody.
   if (appended && core_->current.rolled_count() >= Sealer::rolled_max)
@@ -257,26 +256,26 @@ Result<void> ReplicaWriter::exclusively(
 
 // Commits an edit that cuts the files, and runs `then` before appends continue.
 Result<Changes> ReplicaWriter::cut(const Plan& plan, const std::function<Result<void>()>& then) {
-  Changes changes;
-  const auto change = [&](Appender::Pause& pause) -> Result<void> {
-    pause.allow_queries();
-    const auto version = versions_.current();
-    const auto edit = plan(*version, pause.end());
+  const auto cut_files = [&](LogEditor::EndChange& change) -> Result<void> {
+    change.pause.allow_queries();
+    const auto edit = plan(*change.version, change.pause.end());
     if (!edit) {
       if (!is_transient(edit.error())) core_->fail(edit.error());
       return edit.error();
     }
-    VARVE_TRY_ASSIGN(changes, pause.commit(*edit));
-    return versions_.complete([&]() -> Result<void> {
-      remove_replaced_checkpoint(*core_, version->facts->checkpoint);
+    return change.commit(*edit, [&]() -> Result<void> {
       if (then) VARVE_TRY(then());
       if (SharedSync* const member = appender_.flusher().member()) member->release_if_unlisted();
       appender_.mark_end();
       return {};
     });
   };
-  VARVE_TRY(exclusively([&](const MutexLock& lock) { return appender_.paused(lock, change); }));
-  return changes;
+  std::optional<Changes> changes;
+  VARVE_TRY(exclusively([&](const MutexLock& lock) -> Result<void> {
+    VARVE_TRY_ASSIGN(changes, editor_.change_end(lock, cut_files));
+    return {};
+  }));
+  return *std::move(changes);
 }
 
 // ---- images ------------------------------------------------------------------------------------

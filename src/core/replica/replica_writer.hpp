@@ -109,7 +109,6 @@ class ReplicaWriter final : public ReplicaLog {
   LogEditor& editor_;
   VersionSet& versions_;
   Appender& appender_;
-  Maintenance& maintenance_;
   Cleaner& cleaner_;
   const std::shared_ptr<ReplicaState> state_;
   const ReplicaReader reader_;

@@ -5,6 +5,7 @@
 #include "stream/base/context.hpp"
 #include "stream/partition/partition_space.hpp"
 #include "varve/detail/base/log_file.hpp"
+#include "varve/detail/base/log_space.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -27,6 +28,7 @@ Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
   VARVE_TRY_ASSIGN(Log log,
                    Log::open(make_metered_storage(*std::move(storage), space), std::move(options)));
   space->set_recovering(false);
+  detail::erase_trimmed_records(log);  // only an operator's deletion ends inside a segment
   return std::make_shared<PartitionLog>(std::make_shared<Log>(std::move(log)));
 }
 

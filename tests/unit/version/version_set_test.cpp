@@ -116,7 +116,7 @@ TEST_CASE("version set: deleted files are left out of the next manifest", "[vers
   Committing log;
   REQUIRE(log.trim(10));
   CHECK(log.core.current.facts()->dropped.size() == 1);
-  log.versions->forget_dropped({{first_of_two.id, first_of_two.base_offset}});
+  REQUIRE(log.versions->remove_files(log.core.space.deletable()).value() == 1);
   REQUIRE(log.versions->commit(FactsEdit{}));
   CHECK((*load_manifest(*log.storage))->dropped.empty());
 }

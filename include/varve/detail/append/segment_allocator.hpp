@@ -50,7 +50,7 @@ class SegmentAllocator {
     else if (!is_missing(taken.error()))
       return taken.error();
     VARVE_TRY(give_name(*spare_, std::move(name)));
-    core_.free_files.note_new_segment(spare_->shared_file()->header.created_ms);
+    core_.space.note_new_segment(spare_->shared_file()->header.created_ms);
     return std::exchange(spare_, nullptr);
   }
 
@@ -75,32 +75,24 @@ class SegmentAllocator {
     return copied;
   }
 
-  // Deletes the spare, if there is one. A reused file goes back to FreeFiles.
+  // Deletes the spare, if there is one. A reused file goes back to DiskSpace.
   void discard() {
     const std::lock_guard lock(mutex_);
     discard_locked();
   }
 
-  // The same, and no file that was dropped so far becomes a later spare.
-  void discard_old_files() noexcept {
-    const std::lock_guard lock(mutex_);
-    (void)guarded([&] { discard_locked(); });
-    core_.free_files.end_reuse();
-  }
-
   // What the spare holds of a dropped segment.
   OldBytes old_in_spare() {
     const std::lock_guard lock(mutex_);
-    return spare_ ? spare_->space().old() : OldBytes{};
+    return spare_ ? old_ : OldBytes{};
   }
 
  private:
   void discard_locked() {
     if (!spare_) return;
     const std::uint64_t id = spare_->id();
-    const OldBytes old = spare_->space().old();
     spare_.reset();
-    if (old.bytes == 0 || !core_.free_files.give_back(id, old))
+    if (old_.bytes == 0 || !core_.space.return_spare(id, old_))
       (void)core_.storage->remove(spare_name);  // scratch: the next open would overwrite it
   }
 
@@ -108,20 +100,19 @@ class SegmentAllocator {
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
     if (spare_ && spare_->capacity() >= least) return {};
     discard_locked();
-    VARVE_TRY(core_.checkpoint_reserve.renew());
+    VARVE_TRY(core_.space.keep_reserve());
     SegmentHeader header;
     header.log = core_.log;
     header.id = next_segment_id_;
     header.salt = random_bits(core_.options.environment.get());
     header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
     header.capacity = std::max(least, usual_capacity());
-    const auto old = core_.free_files.claim(header.capacity);
+    const auto old = core_.space.take_spare(header.capacity);
     if (old) header.mark_reused();
+    old_ = old.value_or(OldBytes{});
     // A reused file gains nothing from zeros that are synced in advance.
-    const bool as_asked = !old || first_pages.keeps_old_pages;
     auto created =
-        create(header, as_asked ? first_pages : PageShape{small_page_bytes, 2 * small_page_bytes},
-               old.value_or(OldBytes{}));
+        create(header, old ? PageShape{small_page_bytes, 2 * small_page_bytes} : first_pages, old_);
     if (!created && old) {
       (void)core_.storage->remove(spare_name);  // which may free the space for a new one
       return prepare_locked(body_bytes, first_pages);
@@ -178,6 +169,7 @@ class SegmentAllocator {
   LogCore& core_;
   std::mutex mutex_;  // also guards the spare's file name
   std::shared_ptr<SegmentWriter> spare_;
+  OldBytes old_{};  // in the spare
   std::uint64_t next_segment_id_;
 };
 

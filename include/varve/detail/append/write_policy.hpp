@@ -158,7 +158,7 @@ class WritePolicy {
     const std::uint64_t ahead = limit_ahead(ahead_bytes);
     return {.way = WriteWay::stream,
             .pages = {large_page_bytes, large_page_bytes},
-            .first_pages = {medium_page_bytes, all_reserved, /*keeps_old_pages=*/true},
+            .first_pages = {medium_page_bytes, all_reserved},
             .written_bytes_min = ~std::uint64_t{0},
             .ahead_bytes_min = ahead * 3 / 4,
             .ahead_bytes = ahead};

@@ -446,7 +446,7 @@ inline void Compactor::form_groups() {
 inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   const SegmentMeta& first = sealed_[group.first];
   const SegmentMeta& last = sealed_[group.last - 1];
-  const SegmentHeader header = compacted_header(core_, time_.now_ms);
+  const SegmentHeader header = compacted_header(core_.log, core_.options, time_.now_ms);
 
   Rewritten made;
   made.index = std::make_unique<GrowingIndex>(core_.options.index_interval_bytes);

@@ -20,7 +20,8 @@ inline Result<Rewritten> reencrypt_segment(LogCore& core, const SegmentMeta& met
   VARVE_TRY_ASSIGN(const Segment from, Segment::open_without_index(*core.storage, meta, core.log));
   VARVE_TRY_ASSIGN(const auto file,
                    core.storage->open(compact_name({meta.base_offset}), OpenMode::create));
-  const SegmentHeader header = compacted_header(core, from.file()->header.created_ms);
+  const SegmentHeader header =
+      compacted_header(core.log, core.options, from.file()->header.created_ms);
   Rewritten made{meta, {meta}, std::make_unique<GrowingIndex>(core.options.index_interval_bytes)};
   SegmentOutput output(*file, header, made.index.get());
   const SegmentFrames frames = from.frames();

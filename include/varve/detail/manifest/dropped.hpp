@@ -26,7 +26,7 @@ namespace varve::inline v0::detail {
 constexpr std::size_t removals_max = 16;
 
 // May rename the file of a dropped segment instead of deleting it, and returns whether it did.
-using SetAside = std::function<bool(std::uint64_t id, const std::string& name)>;
+using TakeFile = std::function<bool(const DroppedSegment&, const std::string& name)>;
 
 // Whether the file that is named after `base_offset` belongs to a dropped segment. From
 // `end_offset` on, where the log continues, a newer segment may have taken the name.
@@ -39,14 +39,14 @@ Result<bool> is_dropped(StorageBackend& storage, const Manifest& manifest,
 Result<std::vector<DroppedSegment>> remove_dropped(StorageBackend& storage,
                                                    const Manifest& manifest,
                                                    const std::vector<DroppedSegment>& dropped,
-                                                   const SetAside& set_aside = {});
+                                                   const TakeFile& take = {});
 
 // Removes the files of all dropped segments that begin where the log ends or after that, whatever
 // is in them: the next segments will want their names, and must not be taken for them. The manifest
 // forgets those that are gone; that it drops them is durable already. An error: one cannot be
 // removed.
 Result<void> remove_in_the_way(StorageBackend& storage, Manifest& manifest,
-                               std::uint64_t end_offset, const SetAside& set_aside = {});
+                               std::uint64_t end_offset, const TakeFile& take = {});
 
 // Gives a segment that was written as `written_as` its own name, which what it replaces may have,
 // and removes the index of that. False: there is no such file, or it is not this segment. The
@@ -87,8 +87,7 @@ inline bool is_unreadable(StorageBackend& storage, const std::string& name) {
 inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
                                                         const Manifest& manifest,
                                                         const std::vector<DroppedSegment>& dropped,
-                                                        bool in_the_way,
-                                                        const SetAside& set_aside) {
+                                                        bool in_the_way, const TakeFile& take) {
   // Before the log's start no segment gets a name any more, so it is the dropped one's.
   const auto goes_too = [&](const DroppedSegment& one, const std::string& name) {
     if (manifest.lists(one.base_offset)) return false;
@@ -106,7 +105,7 @@ inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
     }
     if (file) file->reset();
     (void)storage.remove(index_name({one.base_offset}));  // may never have been written
-    if ((set_aside && set_aside(one.id, name)) || storage.remove(name)) gone.push_back(one);
+    if ((take && take(one, name)) || storage.remove(name)) gone.push_back(one);
   }
   if (gone.empty()) return gone;
   return keep_failure([&]() -> Result<std::vector<DroppedSegment>> {
@@ -117,17 +116,17 @@ inline Result<std::vector<DroppedSegment>> remove_files(StorageBackend& storage,
 
 inline Result<std::vector<DroppedSegment>> remove_dropped(
     StorageBackend& storage, const Manifest& manifest, const std::vector<DroppedSegment>& dropped,
-    const SetAside& set_aside) {
-  return remove_files(storage, manifest, dropped, false, set_aside);
+    const TakeFile& take) {
+  return remove_files(storage, manifest, dropped, false, take);
 }
 
 inline Result<void> remove_in_the_way(StorageBackend& storage, Manifest& manifest,
-                                      std::uint64_t end_offset, const SetAside& set_aside) {
+                                      std::uint64_t end_offset, const TakeFile& take) {
   std::vector<DroppedSegment> in_the_way;
   for (const DroppedSegment& one : manifest.dropped)
     if (one.base_offset >= end_offset) in_the_way.push_back(one);
   if (in_the_way.empty()) return {};
-  VARVE_TRY_ASSIGN(const auto gone, remove_files(storage, manifest, in_the_way, true, set_aside));
+  VARVE_TRY_ASSIGN(const auto gone, remove_files(storage, manifest, in_the_way, true, take));
   manifest.forget_dropped(gone);
   for (const DroppedSegment& left : manifest.dropped)
     if (left.base_offset >= end_offset && storage.stat(segment_name({left.base_offset})))

@@ -46,6 +46,9 @@ constexpr std::uint32_t epoch_of_copy(std::uint32_t epoch, std::uint64_t random)
 struct DroppedSegment {
   std::uint64_t id = 0;
   std::uint64_t base_offset = 0;
+  // These two are not stored. Its file may be reused once the log starts at or after `end_offset`.
+  std::uint64_t end_offset = ~std::uint64_t{0};
+  std::uint32_t used_bytes = 0;
 };
 
 // The journal that may hold durable frames which the segments lack.
@@ -114,10 +117,11 @@ struct ManifestFacts {
 
   // Their files are gone.
   void forget_dropped(const std::vector<DroppedSegment>& gone) {
-    std::erase_if(dropped, [&](const DroppedSegment& one) {
-      return std::any_of(gone.begin(), gone.end(),
-                         [&](const DroppedSegment& other) { return other.id == one.id; });
-    });
+    std::vector<std::uint64_t> ids(gone.size());
+    std::ranges::transform(gone, ids.begin(), &DroppedSegment::id);
+    std::ranges::sort(ids);
+    std::erase_if(dropped,
+                  [&](const auto& one) { return std::ranges::binary_search(ids, one.id); });
   }
 
   // From there on records have that epoch. One that got no record is forgotten.

@@ -10,6 +10,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/store/spare_file.hpp"
 #include "varve/observer.hpp"
 
 namespace varve::inline v0::detail {
@@ -69,7 +70,13 @@ inline Result<void> remove_unlisted_checkpoints(StorageBackend& storage,
   if (names.empty()) return {};
   // After a kill, a power loss could still bring back the manifest that lists one of them.
   VARVE_TRY(storage.sync_names());
-  for (const std::string& name : names) (void)storage.remove(name);
+  for (const std::string& name : names) {
+    // It may have been the spare, and a full disk may not give back what was just deleted.
+    const std::uint64_t bytes = storage.stat(name).value_or(FileStatus()).size;
+    if (storage.available_bytes().value_or(bytes * 2) >= bytes * 2 ||
+        !recycle_checkpoint(storage, name))
+      (void)storage.remove(name);
+  }
   return {};
 }
 

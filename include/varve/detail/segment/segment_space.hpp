@@ -4,7 +4,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <bit>
 #include <chrono>
@@ -31,13 +30,13 @@ inline constexpr std::uint64_t large_page_bytes = 2u << 20;  // a processor also
 struct PageShape {
   std::uint64_t page_bytes = small_page_bytes;
   std::uint64_t step_bytes = 128u << 10;  // prepared at once; a multiple of `page_bytes`
-  bool keeps_old_pages = false;           // those of a reused file will do, whatever their size
 };
 
 // The start of a reused file, which holds the records of a dropped segment.
 struct OldBytes {
   std::uint64_t bytes = 0;
   std::int64_t dropped_ms = 0;
+  std::uint64_t end_offset = 0;  // of those records
 };
 
 // Space is freed in steps of this size. Steps of 1 MiB already stall syncs.
@@ -75,10 +74,6 @@ class SegmentSpace {
     const std::lock_guard lock(mutex_);
     old_end_ = old.bytes;
     dropped_ms_ = old.dropped_ms;
-    has_old_pages_ = old.bytes != 0 && shape.keeps_old_pages;
-    if (has_old_pages_) note_large(0, old.bytes);
-    // A small store would dirty all of a large page.
-    if (old.bytes != 0 && !has_old_pages_) file_.file->drop_cache();
     reserved_ = reserved;
     has_first_room_ = reserved >= first_bytes(capacity(), reserve_bytes_);
     return prepare_to(std::min(reserved, shape.step_bytes), shape);
@@ -157,7 +152,6 @@ class SegmentSpace {
     large_until_.store(other.large_until_.load());
     old_end_ = other.old_end_.exchange(0);
     dropped_ms_ = other.dropped_ms_;
-    has_old_pages_ = other.has_old_pages_;
   }
 
  private:
@@ -209,9 +203,7 @@ class SegmentSpace {
     if (end <= begin) return {};
     // Page faults make only small pages, and would read old bytes from the disk. Nothing was stored
     // here yet, so zeros may be written.
-    const bool has_pages =
-        has_old_pages_ && end <= old_end_ && is_cached(begin) && is_cached(end - 1);
-    if (!has_pages && (shape.page_bytes > small_page_bytes || begin < old_end_))
+    if (shape.page_bytes > small_page_bytes || begin < old_end_)
       VARVE_TRY(write_pages(begin, end, shape.page_bytes));
     VARVE_TRY(file_.mapping->populate({begin}, {end}));
     if (shape.page_bytes == large_page_bytes) note_large(begin, end);
@@ -229,11 +221,6 @@ class SegmentSpace {
       at = next;
     }
     return {};
-  }
-
-  bool is_cached(std::uint64_t position) const {
-    alignas(small_page_bytes) std::array<std::byte, small_page_bytes> page{};
-    return file_.file->read_cached({position / page.size() * page.size()}, page).value_or(0) != 0;
   }
 
   Result<bool> erase_step_above(std::uint64_t floor) {
@@ -256,7 +243,6 @@ class SegmentSpace {
   const SegmentFile& file_;
   const std::uint32_t reserve_bytes_;
   bool has_first_room_ = false;  // set before other threads know the segment
-  bool has_old_pages_ = false;   // likewise
   std::int64_t dropped_ms_ = 0;  // likewise
   std::mutex mutex_;
   std::atomic<std::uint64_t> old_end_{0};

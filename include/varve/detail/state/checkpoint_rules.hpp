@@ -79,13 +79,6 @@ inline Result<void> check_end_keeps_checkpoint(const LogCore& core, Offset new_e
                    std::to_string(checkpoint->offset) + "; store an earlier checkpoint first");
 }
 
-// Deletes the file of `checkpoint` unless it is still the log's. If that fails, opening does it.
-inline void remove_replaced_checkpoint(LogCore& core,
-                                       const std::optional<CheckpointMeta>& checkpoint) {
-  if (checkpoint && core.checkpoint.get() != checkpoint)
-    (void)core.storage->remove(checkpoint->name());
-}
-
 // What a replica's log will be after it was replaced by an image.
 struct ImageStart {
   std::uint64_t start_offset = 0;

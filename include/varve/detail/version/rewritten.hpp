@@ -20,10 +20,10 @@ struct Rewritten {
 };
 
 // The header of a new compacted segment.
-inline SegmentHeader compacted_header(const LogCore& core, std::int64_t created_ms) {
-  Environment* const environment = core.options.environment.get();
+inline SegmentHeader compacted_header(LogId log, const Options& options, std::int64_t created_ms) {
+  Environment* const environment = options.environment.get();
   SegmentHeader header;
-  header.log = core.log;
+  header.log = log;
   header.id = compacted_id | random_bits(environment);
   header.salt = random_bits(environment);
   header.created_ms = created_ms;
@@ -42,9 +42,14 @@ inline Result<void> free_scratch_name(VersionSet& versions, const SegmentMeta& m
 inline Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
   const LogCore& core = versions.core;
   const SegmentMeta& meta = made.meta;
+  std::vector<DroppedSegment> old;
+  old.reserve(made.replaced.size());
+  for (const SegmentMeta& one : made.replaced)
+    old.push_back({.id = one.id, .base_offset = one.base_offset, .used_bytes = one.end_position});
   // Renaming over the first original would free it at once.
   const auto vacate = [&] {
-    if (!made.replaced.empty()) versions.set_aside()(made.replaced.front().id, meta.name());
+    if (!old.empty() && old.front().base_offset == meta.base_offset)
+      versions.core.space.take_file(old.front(), meta.name());
   };
   VARVE_TRY_ASSIGN(const bool named, take_name(*core.storage, compact_name({meta.base_offset}),
                                                core.log, meta, vacate));
@@ -55,9 +60,8 @@ inline Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
   (void)store_index(*core.storage, *made.index, {meta.base_offset},
                     {core.log, meta.id, meta.end_position});  // optional
   VARVE_TRY(versions.sync_names());
-  std::vector<DroppedSegment> old;
-  for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
-  return versions.remove_files(old);
+  VARVE_TRY(versions.remove_files(old));
+  return {};
 }
 
 }  // namespace varve::inline v0::detail

@@ -122,7 +122,10 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
     facts.next_segment_id = next_id_after(facts.next_segment_id, one.id);
   };
   for (const auto* dropped : {&edit.removed, &edit.replaced}) {
-    for (const SegmentMeta& one : *dropped) facts.dropped.push_back({one.id, one.base_offset});
+    for (const SegmentMeta& one : *dropped)
+      facts.dropped.push_back({one.id, one.base_offset,
+                               dropped == &edit.removed ? one.end_offset : ~std::uint64_t{0},
+                               one.end_position});
     std::for_each(dropped->begin(), dropped->end(), note_id);
   }
   for (const RolledSegment& one : edit.sealed) note_id(one.meta);

@@ -100,38 +100,27 @@ class VersionSet {
     return synced;
   }
 
-  // Deletes the files of dropped segments. One that cannot be deleted stays in the manifest for a
-  // later attempt. Only a failed sync is an error, and fails the log.
-  Result<void> remove_files(const std::vector<DroppedSegment>& dropped) {
-    const auto removed = remove_dropped(*core.storage, current()->manifest(), dropped, set_aside());
-    if (!removed) {
-      core.fail(removed.error());
-      return removed.error();
+  // Passes the files of dropped segments to DiskSpace, or deletes them, and returns how many are gone.
+  // The others stay in the manifest for a later attempt. Only a failed sync is an error, and fails the log.
+  Result<std::size_t> remove_files(const std::vector<DroppedSegment>& dropped) {
+    const auto gone = remove_dropped(*core.storage, current()->manifest(), dropped, taker());
+    if (!gone) {
+      core.fail(gone.error());
+      return gone.error();
     }
-    forget_dropped(*removed);
+    unlist(*gone);
+    return gone->size();
+  }
+
+  // The same for those from the end on, whose names new segments will need. Each must go.
+  Result<void> remove_truncated() {
+    Manifest manifest = current()->manifest();
+    std::vector<DroppedSegment> gone = manifest.dropped;
+    std::erase_if(gone, [&](const auto& one) { return one.base_offset < manifest.next_offset; });
+    VARVE_TRY(remove_in_the_way(*core.storage, manifest, manifest.next_offset, taker()));
+    unlist(gone);
     return {};
   }
-
-  // Passes files to FreeFiles. Call forget_dropped() once their names are durably gone.
-  SetAside set_aside() const {
-    return [this](std::uint64_t id, const std::string& name) {
-      return core.free_files.set_aside(id, name);
-    };
-  }
-
-  // Leaves segments whose files are gone out of the next manifest.
-  void forget_dropped(const std::vector<DroppedSegment>& gone) {
-    for (const DroppedSegment& one : gone) core.free_files.confirm(one.id);
-    const MutexLock lock(locks.manifest);
-    auto facts = new_shared<ManifestFacts>(*core.current.facts());
-    facts->forget_dropped(gone);
-    const auto base = current();
-    publish({}, base, new_shared<LogVersion>(*base), facts, {});
-    if (on_stored_) on_stored_(*facts);
-  }
-
-  // Goes up with each commit after which more files may be deleted.
-  std::uint64_t drop_count() const noexcept { return drop_count_.load(); }
 
   // Gives the manifest's files disk blocks of their own, if the disk has any.
   Result<void> claim_room() {
@@ -155,7 +144,7 @@ class VersionSet {
   void retire() noexcept VARVE_REQUIRES(locks.change) { core.retired.store(true); }
   bool is_retired() const noexcept { return core.retired.load(); }
 
-  // Calls `stored` now, after each manifest, and after forget_dropped(). It runs under the manifest
+  // Calls `stored` now, after each manifest, and after deleting files. It runs under the manifest
   // lock, and must not throw.
   void on_stored(std::function<void(const ManifestFacts&)> stored) {
     const MutexLock lock(locks.manifest);
@@ -167,6 +156,20 @@ class VersionSet {
   StructureLocks& locks;
 
  private:
+  TakeFile taker() const { return std::bind_front(&DiskSpace::take_file, &core.space); }
+
+  // Leaves segments whose files are gone out of the next manifest.
+  void unlist(const std::vector<DroppedSegment>& gone) {
+    if (gone.empty()) return;
+    core.space.note_gone(gone);
+    const MutexLock lock(locks.manifest);
+    auto facts = new_shared<ManifestFacts>(*core.current.facts());
+    facts->forget_dropped(gone);
+    const auto base = current();
+    publish({}, base, new_shared<LogVersion>(*base), facts, {});
+    if (on_stored_) on_stored_(*facts);
+  }
+
   Result<Changes> store_and_publish(const VersionEdit& edit) {
     const MutexLock lock(locks.manifest);
     if (is_retired()) return Errc::closed;
@@ -256,14 +259,12 @@ class VersionSet {
   void release_dropped(const VersionEdit& edit) {
     if (edit.moves_end) core.cleaned.store(std::min(core.cleaned.load(), edit.end->next_offset));
     core.counters.removed.fetch_add(edit.removed.size(), std::memory_order_relaxed);
-    if (edit.start || edit.moves_end) drop_count_.fetch_add(1);
     if (edit.start && !edit.moves_end) core.segments.forget_below(*edit.start);
-    if (edit.start)
-      for (const SegmentMeta& one : edit.removed) core.free_files.note_trimmed(one);
     core.segments.forget(edit.added);  // a shortened one is mapped up to its old end
     core.segments.forget(edit.removed);
     core.segments.forget(edit.replaced);
     if (edit.reopened) core.segments.forget({edit.reopened->meta});
+    if (edit.start || edit.moves_end) core.space.note();
   }
 
   std::uint64_t wanted_room() const {
@@ -275,7 +276,6 @@ class VersionSet {
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
   std::atomic<std::uint64_t> room_{slot_page_bytes};  // that rolls have reserved in each slot
-  std::atomic<std::uint64_t> drop_count_{1};  // the recovered manifest may have dropped segments
 };
 
 }  // namespace varve::inline v0::detail

@@ -1,0 +1,283 @@
+// DiskSpace: removed records in a segment that stays, reserves, and room that is made ahead.
+#include "support/comes_true.hpp"
+#include "support/lone_replica.hpp"
+#include "support/reusing_log.hpp"
+#include "support/small_disk.hpp"
+#include "varve/detail/base/log_space.hpp"
+#include "varve/faulty_storage.hpp"
+#include "varve/inspect.hpp"
+#include "varve/write_ahead.hpp"
+
+namespace varve::test::disk_space {
+namespace {
+
+using detail::SpaceState;
+
+bool has(const Log& log, SpaceState state) {
+  return std::ranges::count(detail::disk_account(log), state, &detail::SpaceUse::state) != 0;
+}
+
+// Appends `count` records of about 100 bytes, as one batch. Those in `secret` have that word.
+void append_batch(Log& log, std::uint64_t count, OffsetRange secret = {}) {
+  std::vector<std::string> values(count, std::string(100, 'x'));
+  std::vector<Record> records;
+  records.reserve(count);
+  Offset offset = log.end_offset();
+  for (std::string& value : values) {
+    if (secret.begin <= offset && offset < secret.end) value += "secret";
+    records.push_back({.value = bytes(value)});
+    offset = offset + 1;
+  }
+  REQUIRE(log.append(records, os_ack));
+}
+
+void append_batches(Log& log, int batches, OffsetRange secret) {
+  for (int i = 0; i < batches; ++i) append_batch(log, 50, secret);
+}
+
+void check_holds_only(const std::shared_ptr<StorageBackend>& storage, OffsetRange offsets) {
+  CHECK_FALSE(any_file_holds(*storage, "secret"));
+  CHECK(verify(*storage).value().intact());
+  const Log log = open_log(memory_with(copy_files(*storage)), {.access = Access::read_only});
+  CHECK(log.start_offset() == offsets.begin);
+  CHECK(read_values(log, offsets.begin).size() == offsets.size());
+}
+
+Options manual(std::optional<bool> reuse = {}) {
+  return {.background = Background::manual, .reuse_segments = reuse};
+}
+
+TEST_CASE("disk space: without reuse, a trim erases its records before it returns", "[space]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, manual(false));
+  const Offset start{GENERATE(1U, 50U, 333U, 500U)};
+  append_batches(log, 10, {{0}, start});
+  SECTION("truncate_prefix") { REQUIRE(log.truncate_prefix(start)); }
+  SECTION("a checkpoint") { REQUIRE(log.checkpoint(start, bytes("state"))); }
+  check_holds_only(storage, {start, {500}});
+  CHECK_FALSE(has(log, SpaceState::head));
+  CHECK(replay_start(log) == Offset{0});  // so that a replay from the beginning fails
+  append_batch(log, 5);
+  check_holds_only(storage, {start, {505}});
+}
+
+TEST_CASE("disk space: a trim erases damaged records too", "[space]") {
+  const auto written = make_memory_storage();
+  {
+    Log log = open_log(written, manual());
+    append_batches(log, 10, {{0}, {100}});
+    REQUIRE(log.roll());
+  }
+  Files files = copy_files(*written);
+  std::vector<std::byte>& first = files.at(segment_names(files).front());
+  flip_bit(first, 8 * record_frames_of(first).at(1).position.value);
+  const auto storage = memory_with(files);
+  REQUIRE(open_log(storage, manual(false)).truncate_prefix({100}));
+  check_holds_only(storage, {{100}, {500}});
+}
+
+TEST_CASE("disk space: a trim says so if it cannot erase, and the log tries again", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 4U << 20U);
+  Log log = open_log(disk, manual(false));
+  append_batches(log, 10, {{0}, {70}});
+  disk->overdraw(4U << 20U);
+  CHECK(fails_with(log.truncate_prefix({70}), Errc::no_space, {"still on the disk"}));
+  CHECK((log.start_offset() == Offset{70} && has(log, SpaceState::head)));
+  disk->empty();
+  REQUIRE(log.tick());
+  check_holds_only(disk, {{70}, {500}});
+}
+
+TEST_CASE("disk space: an operator's trim is erased within a minute, or by closing", "[space]") {
+  const auto storage = make_memory_storage();
+  const auto clock = std::make_shared<SettableEnvironment>(1, 0);
+  Options options = manual();
+  options.environment = clock;
+  Log log = open_log(storage, options);
+  append_batches(log, 10, {{0}, {70}});
+  REQUIRE(log.truncate_prefix({70}));
+  REQUIRE(has(log, SpaceState::head));
+  detail::erase_trimmed_records(log);
+  REQUIRE(log.tick());
+  REQUIRE(any_file_holds(*storage, "secret"));
+  SECTION("a minute") {
+    clock->set(55'000);
+    REQUIRE(log.tick());
+  }
+  SECTION("closing") { REQUIRE(log.close()); }
+  check_holds_only(storage, {{70}, {500}});
+}
+
+TEST_CASE("disk space: a replica erases a trim once the segment is released", "[space]") {
+  const auto storage = make_memory_storage();
+  LoneReplica replica;
+  replica.replicator->compacts = true;
+  Options options = manual(false);
+  options.replicator = replica.replicator;
+  replica.replicator->agrees = false;
+  Log log = open_log(storage, options);
+  append_batches(log, 10, {{0}, {70}});
+  REQUIRE(log.sync());
+  replica.log().commit({500});
+  replica.log().release({2, {100}});
+  REQUIRE(log.truncate_prefix({70}));
+  REQUIRE(log.tick());
+  REQUIRE(any_file_holds(*storage, "secret"));
+  replica.log().release(replica.log().end());
+  REQUIRE(log.tick());
+  check_holds_only(storage, {{70}, {500}});
+  append_batch(log, 5);
+  CHECK(replica.log().end().index == 11);
+}
+
+TEST_CASE("disk space: a tail is found again, and erased on any storage", "[space]") {
+  const auto written = make_memory_storage();
+  Log log = open_log(written, manual(true));
+  const Offset end{GENERATE(300U, 320U)};
+  append_batches(log, 10, {end, {500}});
+  REQUIRE(log.truncate_suffix(end));
+  REQUIRE(has(log, SpaceState::tail));
+  const auto killed = memory_with(copy_files(*written));
+
+  SECTION("beside a reader, by closing") {
+    Reader reader = log.reader({0});
+    REQUIRE(reader.next());
+    REQUIRE(log.close());
+    check_holds_only(written, {{0}, end});
+  }
+  SECTION("after a kill") {
+    REQUIRE(open_log(killed, manual()).tick());
+    check_holds_only(killed, {{0}, end});
+  }
+  SECTION("on a full disk") {
+    const auto disk = std::make_shared<SmallDisk>(killed, 4U << 20U);
+    Log reopened = open_log(disk, manual());
+    disk->overdraw(4U << 20U);
+    (void)reopened.tick();
+    check_holds_only(killed, {{0}, end});
+  }
+}
+
+TEST_CASE("disk space: tails count in the size limit", "[space]") {
+  const auto storage = make_memory_storage();
+  Options options = manual(true);
+  options.segment_bytes = 64U << 10U;
+  options.log_bytes_max = 256U << 10U;
+  Log log = open_log(storage, options);
+  for (int round = 0; round < 8; ++round) {
+    append_batches(log, 9, {});
+    REQUIRE(log.truncate_suffix(log.end_offset() - 350));
+    REQUIRE(log.tick());
+    std::uint64_t used = log.metrics().bytes;
+    for (const detail::SpaceUse& one : detail::disk_account(log)) used += one.bytes;
+    CHECK(used <= options.log_bytes_max);
+  }
+}
+
+TEST_CASE("disk space: a burst of suffix truncations leaves no free files", "[space]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, {});
+  for (int round = 0; round < 5; ++round) {
+    append_batch(log, 10);
+    REQUIRE(log.truncate_suffix(log.end_offset() - 5));
+    CHECK(detail::disk_account(log).empty());
+  }
+}
+
+TEST_CASE("disk space: a snapshot has no removed records", "[space]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, manual(true));
+  OffsetRange kept{{0}, {500}};
+  SECTION("below the start") {
+    kept.begin = {GENERATE(70U, 100U)};
+    append_batches(log, 10, {{0}, kept.begin});
+    if (GENERATE(false, true)) REQUIRE(log.roll());
+    REQUIRE(log.truncate_prefix(kept.begin));
+  }
+  SECTION("after the end") {
+    append_batches(log, 12, {{500}, {600}});
+    REQUIRE(log.truncate_suffix(kept.end));
+  }
+  REQUIRE(any_file_holds(*storage, "secret"));
+  const auto copy = make_memory_storage();
+  REQUIRE(log.snapshot(*copy, {.share = GENERATE(false, true)}));
+  check_holds_only(copy, kept);
+  CHECK(read_values(log, kept.begin).size() == kept.size());
+}
+
+void fill_disk(Log& log) {
+  while (append_text(log, std::string(1000, 'x'))) {
+  }
+}
+
+TEST_CASE("disk space: a default write-ahead log stores checkpoints on a full disk", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 1U << 20U);
+  const std::string state(30'000, 's');
+  Log log = open_log(disk, manual());
+  SECTION("after a checkpoint") { REQUIRE(log.checkpoint({0}, bytes(state))); }
+  SECTION("after a sparse copy") {
+    REQUIRE((log.checkpoint({0}, bytes(state)) && log.close()));
+    disk->make_sparse();
+    log = open_log(disk, manual());
+  }
+  SECTION("before the first") {
+    REQUIRE_FALSE(checkpoint_due(log));
+    fill_disk(log);
+    REQUIRE(log.checkpoint(log.end_offset(), bytes(state)));
+  }
+  REQUIRE(has(log, SpaceState::reserve));
+  fill_disk(log);
+  const auto fail = [](CheckpointWriter&) { return Result<void>(Errc::timed_out); };
+  for (int round = 0; round < 4; ++round) {
+    disk->overdraw(1U << 20U);  // nothing that is freed comes back
+    CHECK(fails_with(log.checkpoint(log.end_offset(), fail), Errc::timed_out));
+    REQUIRE(log.checkpoint(log.end_offset(), bytes(state)));
+  }
+  CHECK(log.start_offset() == log.end_offset());
+  CHECK(text(copy_files(*disk).at("CHECKPOINT.spare")).find("sss") == std::string_view::npos);
+}
+
+TEST_CASE("disk space: a lowered limit drops its segments in one commit", "[space]") {
+  const auto disk = std::make_shared<FaultyStorage>(make_memory_storage());
+  Options options = small_options();
+  {
+    Log log = open_log(disk, options);
+    fill_segments(log, 40);
+  }
+  options.log_bytes_max = 4 * small_segment;
+  options.drop_oldest = true;
+  Log log = open_log(disk, options);
+  int syncs = 0;
+  disk->on_call([&](StorageOp op, std::string_view name) {
+    if (op == StorageOp::sync && name.starts_with("MANIFEST")) ++syncs;
+  });
+  REQUIRE(append_text(log, "next"));
+  disk->on_call({});
+  CHECK((syncs <= 4 && log.segments().size() <= 5));
+}
+
+TEST_CASE("disk space: a buffer drops its oldest segment ahead of the append", "[space]") {
+  Log log = open_log(
+      make_memory_storage(),
+      {.segment_bytes = small_segment, .log_bytes_max = 4 * small_segment, .drop_oldest = true});
+  while (log.segments().size() < 4 || log.segments().back().bytes < small_segment * 3 / 4) {
+    if (log.start_offset() != Offset{0}) break;
+    REQUIRE(append_text(log, std::string(500, 'x')));
+  }
+  CHECK(comes_true([&] { return log.start_offset() != Offset{0}; }));
+  CHECK(log.segments().size() == 3);
+}
+
+TEST_CASE("disk space: a file that cannot be deleted is tried again", "[space]") {
+  const auto disk = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(disk, small_options());
+  fill_segments(log, 3);
+  disk->inject({.ops = {StorageOp::remove}, .name = ".log", .times = 1});
+  drop_first(log);
+  REQUIRE(has(log, SpaceState::dropped));
+  REQUIRE(log.tick());
+  CHECK(detail::disk_account(log).empty());
+}
+
+}  // namespace
+}  // namespace varve::test::disk_space
