@@ -141,7 +141,7 @@ TEST_CASE("disk space: a tail is found again, and erased on any storage", "[spac
 
   SECTION("beside a reader, by closing") {
     Reader reader = log.reader({0});
-    REQUIRE(reader.next());
+    REQUIRE(reader.next().has_value());
     REQUIRE(log.close());
     check_holds_only(written, {{0}, end});
   }
@@ -200,7 +200,8 @@ TEST_CASE("disk space: a snapshot has no removed records", "[space]") {
   }
   REQUIRE(any_file_holds(*storage, "secret"));
   const auto copy = make_memory_storage();
-  REQUIRE(log.snapshot(*copy, {.share = GENERATE(false, true)}));
+  const bool share = GENERATE(false, true);
+  REQUIRE(log.snapshot(*copy, {.share = share}));
   check_holds_only(copy, kept);
   CHECK(read_values(log, kept.begin).size() == kept.size());
 }
