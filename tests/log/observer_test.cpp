@@ -189,7 +189,7 @@ TEST_CASE("observer: no lock is held while it is told, so others go on", "[log][
     other.join();
   }
   SECTION("of a failing manifest") {
-    storage->inject({.ops = {StorageOp::sync_names}});
+    storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST"});
     observer->at_failure = true;
     std::thread other = observer->ask_meanwhile([&] {
       const auto refused = append_text(log, "x");

@@ -201,7 +201,7 @@ TEST_CASE("sync failure: where a log begins once it was opened again, it begins 
   fill_segments(log, 3);
   REQUIRE(log.close());
   log = open_log(rig.storage, rig.options());
-  rig.storage->inject({.ops = {StorageOp::sync_names}});
+  rig.storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST", .after = 1});  // the pointer
   REQUIRE(!log.truncate_prefix({2}));
   REQUIRE(!log.close());
   log = open_log(rig.storage, rig.options());
@@ -265,7 +265,7 @@ TEST_CASE("sync failure: of the directory ends the log also for want of room or 
     CHECK((done || met));
     CHECK(append_text(log, "after it").has_value() == !met);
   }
-  CHECK(failed > 2);
+  CHECK(failed > (compacts ? 2 : 1));  // a trim syncs the directory only for its deletions
 }
 
 }  // namespace

@@ -440,7 +440,7 @@ TEST_CASE("out of memory: a failed sync of names is not forgotten", "[recovery][
     }
     if (!failed) break;
   }
-  CHECK(runs >= 16);
+  CHECK(runs >= (compacts ? 16 : 8));  // a trim syncs the directory only for its deletions
 }
 
 TEST_CASE("out of memory: a reader tells of damage once there is some again",

@@ -151,9 +151,9 @@ TEST_CASE("second crash: an older manifest finds the compacted segment that it l
     append_keys(log);
     append_keys(log);
     compact_halfway(log, *storage);
-    // The process dies when the next manifest, which does not list it any more, has its name, but
-    // not durably.
-    storage->inject({.ops = {StorageOp::sync_names}, .times = 1000});
+    // The process dies when the next manifest, which does not list it any more, is written but not
+    // durable.
+    storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST", .times = 1000});
     REQUIRE(!log.truncate_prefix({110}));
   }
   storage->clear_faults();

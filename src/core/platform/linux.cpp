@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
@@ -232,6 +233,10 @@ int allocate(int fd, off_t size) noexcept {
     if (::fallocate(fd, unshare_range, 0, size) == 0) return 0;
     if (errno != EOPNOTSUPP) return -1;
   }
+  // fallocate changes the file's times even if it has all blocks. So small a file has only data blocks.
+  if (struct stat file{}; size <= 16384 && ::fstat(fd, &file) == 0 && file.st_size == size &&
+                          file.st_blocks * 512 >= size)
+    return 0;
   return ::fallocate(fd, 0, 0, size);
 }
 
