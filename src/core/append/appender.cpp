@@ -87,7 +87,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
       VARVE_TRY(check_files());
     const bool joined = joins(bytes, records.size());
     if (!joined) {
-      VARVE_TRY(make_room(bytes, records.size()));
+      VARVE_TRY(prepare_records(bytes, records.size()));
       active_->reserve(records.size());
       if (!active_->has_records()) note_first_append();
       if (active_->open_frame_empty() && active_->open_time_ms() != now_ms_) open_frame();
@@ -203,7 +203,7 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
 // Stores a body as a sealed frame at the end. The caller holds mutex_.
 Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes,
                                           bool held) {
-  VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(body.size(), body.records));
+  VARVE_TRY_ASSIGN(const BodyPath path, prepare_frame(body.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
   frame.flags = body.flags;

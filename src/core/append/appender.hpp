@@ -176,8 +176,8 @@ class Appender final : FlushSource {
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
   Result<void> check_offsets(std::uint64_t count) const;
-  Result<void> make_room(std::uint64_t bytes, std::uint64_t count);
-  Result<BodyPath> make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count);
+  Result<void> prepare_records(std::uint64_t bytes, std::uint64_t count);
+  Result<BodyPath> prepare_frame(std::uint64_t body_bytes, std::uint64_t count);
   void make_plan(std::uint64_t reach) noexcept;
   Result<void> prepare_pages(std::uint64_t reach);
   void ask_ahead(std::uint64_t reach) noexcept;

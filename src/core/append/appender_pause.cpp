@@ -41,10 +41,10 @@ Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   if (edit.epoch) log.epoch_.store(*edit.epoch, std::memory_order_relaxed);
   log.first_append_ms_.reset();
   log.now_ms_ = std::max<std::int64_t>(log.end_.append_time_ms, 0);
-  log.policy_.restart_at(log.end_.next_position);
+  log.policy_.move_end(log.end_.next_position);
   log.asked_ = {};
   log.sync_noticed_ = log.as_closed_ = log.writing_ = false;
-  log.flusher_.files().restart_at({log.end_.next_offset, log.end_.next_position});
+  log.flusher_.files().move_end({log.end_.next_offset, log.end_.next_position});
   return changes;
 }
 

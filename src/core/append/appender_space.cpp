@@ -8,7 +8,7 @@
 namespace varve::inline v0::detail {
 
 // Makes sure that records of that size can be encoded into the open frame.
-Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
+Result<void> Appender::prepare_records(std::uint64_t bytes, std::uint64_t count) {
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
   if (active_ && active_->starts_frame(bytes, count)) seal_and_open_frame();
@@ -22,7 +22,7 @@ Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
 }
 
 // The same for a frame of its own; none is open then. Returns how to place its body.
-Result<BodyPath> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count) {
+Result<BodyPath> Appender::prepare_frame(std::uint64_t body_bytes, std::uint64_t count) {
   VARVE_TRY(check_files());
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
@@ -49,7 +49,7 @@ Result<void> Appender::reserve_append(std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   VARVE_TRY(check_open());
   tick_clock(Ack::disk);
-  return make_room(
+  return prepare_records(
       std::min<std::uint64_t>(bytes, body_bytes_max(core_->options.segment_bytes) - 64), 1);
 }
 

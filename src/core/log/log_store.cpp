@@ -20,7 +20,7 @@ Result<void> restart_at(Log& log, Offset offset) {
     return Error(
         Errc::offset_out_of_range,
         "cannot restart at offset " + std::to_string(offset.value) + "; the limit is 2^63");
-  auto restarted = impl.report_failure(impl.editor->reset_to(offset));
+  auto restarted = impl.report_failure(impl.editor->restart_at(offset));
   return restarted ? restarted : in_log(*impl.core->storage, restarted.error());
 }
 

@@ -154,9 +154,9 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
 
 // Removes all records and continues at `new_start`. Returns false, and changes nothing, if the log
 // reaches that offset.
-Result<bool> LogEditor::restart_at(Offset new_start,
-                                   const std::optional<CheckpointMeta>& checkpoint,
-                                   const PrefixTrimmer::Check& check) {
+Result<bool> LogEditor::skip_beyond_end(Offset new_start,
+                                        const std::optional<CheckpointMeta>& checkpoint,
+                                        const PrefixTrimmer::Check& check) {
   if (core.replicated || new_start.value <= core.marks.end.load()) return false;
   const auto restart = [&](EndChange& change) -> Result<void> {
     versions.locks.change.assume_held();
@@ -169,7 +169,7 @@ Result<bool> LogEditor::restart_at(Offset new_start,
       VARVE_TRY(check_nothing_pinned(core, pins, new_start));
     }
     return change.commit(
-        restart_edit(*change.version, change.pause.end(), new_start.value, checkpoint));
+        skip_edit(*change.version, change.pause.end(), new_start.value, checkpoint));
   };
   VARVE_TRY_ASSIGN(const auto changes, change_end(restart));
   if (!changes) return false;
@@ -206,16 +206,16 @@ Result<void> LogEditor::drop_commits(Deadline& next) {
 
 Result<void> LogEditor::skip_to(Offset new_start) {
   const auto check = [&] { return check_start_keeps_checkpoint(core, new_start); };
-  VARVE_TRY_ASSIGN(const bool restarted, restart_at(new_start, std::nullopt, check));
+  VARVE_TRY_ASSIGN(const bool restarted, skip_beyond_end(new_start, std::nullopt, check));
   return restarted ? Result<void>() : truncate_prefix(new_start);
 }
 
 // The offsets from there on may have had records, so it needs the steps of a suffix truncation.
-Result<void> LogEditor::reset_to(Offset offset) {
+Result<void> LogEditor::restart_at(Offset offset) {
   const auto reset = [&](EndChange& change) -> Result<void> {
     VARVE_TRY(check_start_keeps_checkpoint(core, offset));
     VARVE_TRY(check_end_keeps_checkpoint(core, offset));
-    return change.commit(reuse_offsets_edit(*change.version, change.pause.end(), offset.value));
+    return change.commit(restart_edit(*change.version, change.pause.end(), offset.value));
   };
   VARVE_TRY_ASSIGN(const auto changed, change_end(reset));
   const Changes& changes = *changed;
@@ -236,7 +236,7 @@ Result<void> LogEditor::store_checkpoint(const CheckpointMeta& checkpoint,
     if (versions.is_retired()) return Errc::closed;
     VARVE_TRY(versions.sync_names());
   }
-  VARVE_TRY_ASSIGN(const bool restarted, restart_at({checkpoint.offset}, checkpoint, check));
+  VARVE_TRY_ASSIGN(const bool restarted, skip_beyond_end({checkpoint.offset}, checkpoint, check));
   if (restarted) return {};
   VARVE_TRY(trimmer.replace_checkpoint(checkpoint, check));
   (void)reclaimer.finish_trim();  // the checkpoint counts; the background erases what is left

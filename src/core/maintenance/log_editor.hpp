@@ -31,7 +31,7 @@ struct LogEditor {
   Result<void> truncate_prefix(Offset new_start);
   Result<void> truncate_suffix(Offset new_end);
   Result<void> skip_to(Offset new_start);
-  Result<void> reset_to(Offset offset);  // see restart_at() in log_store.hpp
+  Result<void> restart_at(Offset offset);  // see restart_at() in log_store.hpp
 
   // Makes a complete checkpoint file the log's, and trims the log as far as that is allowed now.
   // `check` is called last, under the change lock.
@@ -53,8 +53,8 @@ struct LogEditor {
   Reclaimer reclaimer{versions, appender, sealer, trimmer};
 
  private:
-  Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
-                          const PrefixTrimmer::Check& check);
+  Result<bool> skip_beyond_end(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
+                               const PrefixTrimmer::Check& check);
   Result<std::optional<Changes>> change_end(const ChangeEnd& change);
 
   std::atomic<bool> has_only_commits_{false};

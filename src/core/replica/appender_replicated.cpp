@@ -27,7 +27,7 @@ Result<void> Appender::append_entries(std::span<const ReplicaEntry> entries) {
 
 Result<void> Appender::append_entry(const ReplicaEntry& entry) {
   VARVE_TRY_ASSIGN(const EntryFrame made, EntryFrame::of(entry, now_ms_));
-  VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(entry.body.size(), entry.records));
+  VARVE_TRY_ASSIGN(const BodyPath path, prepare_frame(entry.body.size(), entry.records));
   now_ms_ = made.time_ms;
   if (!active_->has_records() && entry.records > 0) note_first_append();
   epoch_.store(entry.epoch.value, std::memory_order_relaxed);

@@ -90,7 +90,7 @@ TEST_CASE("write policy: one of many logs with a journal writes no zeros before 
 TEST_CASE("write policy: unsynced bytes count from the end that a truncation left", "[append]") {
   PlannedLog log;
   log.sync(1000, 10'000);
-  log.policy.restart_at(log.end = 5000);
+  log.policy.move_end(log.end = 5000);
   CHECK(log.plan(1000).way == WriteWay::overwrite);
   CHECK(log.plan(1u << 20).way == WriteWay::write_once);
 }

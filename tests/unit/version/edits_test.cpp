@@ -117,7 +117,7 @@ TEST_CASE("edits: a truncation drops later segments and epochs", "[version]") {
 
 TEST_CASE("edits: a restart drops everything", "[version]") {
   const FourSegments log;
-  const Manifest manifest = log.after(restart_edit(log.version, log.paused, 100, std::nullopt));
+  const Manifest manifest = log.after(skip_edit(log.version, log.paused, 100, std::nullopt));
   CHECK(manifest.segments.empty());
   CHECK(ids_of(manifest.dropped) == Ids{1, 2, 3, 4});
   CHECK((manifest.start_offset == 100 && manifest.next_offset == 100));

@@ -181,7 +181,7 @@ class FileFlusher {
   }
 
   // The log ends there now, and its files are synced.
-  void restart_at(const LogPoint& end) noexcept {
+  void move_end(const LogPoint& end) noexcept {
     unsynced_.clear();
     names_unsynced_ = list_active_ = false;
     durable_position_ = synced_position_ = end.position;

@@ -63,7 +63,7 @@ class WritePolicy {
   }
 
   // The log was truncated, and its files are synced up to its new end.
-  void restart_at(std::uint64_t position) noexcept { synced_ = position; }
+  void move_end(std::uint64_t position) noexcept { synced_ = position; }
 
   // For an append that ends at `end`. `journaled`: its sync will go to a journal.
   // `is_reused`: it overwrites an earlier segment, so its blocks need no zeros.

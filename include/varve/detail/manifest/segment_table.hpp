@@ -78,7 +78,7 @@ class SegmentTable {
     return {*this, static_cast<std::size_t>(groups) * restart_interval};
   }
 
-  void make_room();  // so that the next push_back() does not allocate
+  void reserve_one();  // so that the next push_back() does not allocate
   void push_back(const SegmentMeta& segment);
 
  private:
@@ -135,7 +135,7 @@ inline std::vector<SegmentMeta> SegmentTable::all() const {
   return segments;
 }
 
-inline void SegmentTable::make_room() {
+inline void SegmentTable::reserve_one() {
   bytes_.reserve(bytes_.size() + told_bytes_max);
   restarts_.reserve(restarts_.size() + 1);
   newest_.reserve(newest_.size() + 1);

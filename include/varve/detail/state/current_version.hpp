@@ -89,7 +89,7 @@ class CurrentVersion {
           base_(current.get()),
           next_(new_shared<LogVersion>(*base_)),
           list_(new_shared<SegmentList>(*base_->segments)) {
-      list_->sealed.make_room();
+      list_->sealed.reserve_one();
       next_->rolled.reserve(next_->rolled.size() + 1);
     }
 

@@ -116,9 +116,8 @@ inline VersionEdit truncate_edit(const LogVersion& version, const PausedEnd& pau
 }
 
 // Removes all records, and continues at `start` with that checkpoint.
-inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paused,
-                                std::uint64_t start,
-                                const std::optional<CheckpointMeta>& checkpoint) {
+inline VersionEdit skip_edit(const LogVersion& version, const PausedEnd& paused,
+                             std::uint64_t start, const std::optional<CheckpointMeta>& checkpoint) {
   VersionEdit edit = keep_segments_edit(version, paused, 0);
   edit.start = edit.end->next_offset = start;
   // Sequence 0 says that the log begins where it was created; see replay_start().
@@ -128,9 +127,9 @@ inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paus
 }
 
 // Removes all records, and begins a new epoch at `start`, which may have been used before.
-inline VersionEdit reuse_offsets_edit(const LogVersion& version, const PausedEnd& paused,
-                                      std::uint64_t start) {
-  VersionEdit edit = restart_edit(version, paused, start, version.facts->checkpoint);
+inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paused,
+                                std::uint64_t start) {
+  VersionEdit edit = skip_edit(version, paused, start, version.facts->checkpoint);
   edit.epoch = paused.epoch + 1;
   edit.keeps_epoch = true;
   return edit;
@@ -157,7 +156,7 @@ inline VersionEdit cut_edit(const LogVersion& version, const PausedEnd& paused,
 inline VersionEdit reset_edit(const LogVersion& version, const PausedEnd& paused,
                               std::uint64_t start, const std::optional<CheckpointMeta>& checkpoint,
                               std::vector<SegmentMeta> segments, const LogEnd& end) {
-  VersionEdit edit = restart_edit(version, paused, start, checkpoint);
+  VersionEdit edit = skip_edit(version, paused, start, checkpoint);
   edit.added = std::move(segments);
   edit.end = end;
   edit.prefix = PrefixEnd{};
