@@ -1,5 +1,5 @@
 // KeySpill: finds the superseded records among more keys than a KeyMap holds, in linear time.
-// docs/internals/core.md describes the method.
+// docs/internals/core-features.md describes the method.
 #pragma once
 
 #include <cstdint>
