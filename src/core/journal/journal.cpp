@@ -50,21 +50,21 @@ struct Journal::Impl final : OpenJournal {
 
   bool here() const noexcept { return process == process_generation(); }
 
-  Result<void> check_process() const override {
+  [[gnu::cold]] Result<void> check_process() const override {
     if (here()) return {};
     return Error(Errc::closed,
                  "the Journal belongs to the parent process; open it again after fork()");
   }
 
-  std::optional<Result<void>> read(const StorageBackend& log, const JournalMark& mark,
-                                   const FramesVisitor& visit) const override {
+  [[gnu::cold]] std::optional<Result<void>> read(const StorageBackend& log, const JournalMark& mark,
+                                                 const FramesVisitor& visit) const override {
     if (store.leases().renewals(mark.lease) >= mark.renewals) return store.read(mark.lease, visit);
     if (path_between(log, store.storage()) != mark.path) return std::nullopt;
     return Result<void>(unknown_lease());
   }
 
-  Result<Recovered> recover(StorageBackend& log, StorageLock& lock,
-                            const Options& options) override {
+  [[gnu::cold]] Result<Recovered> recover(StorageBackend& log, StorageLock& lock,
+                                          const Options& options) override {
     VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(log, this));
     VARVE_TRY(sync_before_release(store, log, lease));
     VARVE_TRY_ASSIGN(Recovered recovered,
@@ -75,9 +75,9 @@ struct Journal::Impl final : OpenJournal {
     return recovered;
   }
 
-  std::unique_ptr<SharedSync> join(const std::shared_ptr<OpenJournal>& self, VersionSet& versions,
-                                   FlushSource& source, std::mutex& mutex,
-                                   FileFlusher& files) override {
+  [[gnu::cold]] std::unique_ptr<SharedSync> join(const std::shared_ptr<OpenJournal>& self,
+                                                 VersionSet& versions, FlushSource& source,
+                                                 std::mutex& mutex, FileFlusher& files) override {
     return std::make_unique<JournalMember>(std::shared_ptr<SharedFlush>(self, &shared), versions,
                                            source, mutex, files);
   }

@@ -34,8 +34,8 @@ namespace detail {
 class AppendQueue : public Feature {
  public:
   // Appends the queued records, or passes them to the replicator.
-  virtual void write() noexcept = 0;
-  virtual bool handles_here() const noexcept = 0;  // whether the caller is one of their handlers
+  virtual void write() noexcept {}
+  virtual bool handles_here() const noexcept { return false; }  // in one of their handlers
 };
 
 // The feature in Slot::replica: the calls that a replicated log leaves to its Replicator.

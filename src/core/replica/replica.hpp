@@ -20,17 +20,19 @@ class Replica final : public AppendRoute {
   explicit Replica(LogImpl& log) : log_(log), core_(*log.core) {}
   Result<void> open_state();
 
-  Result<ReplicaLog*> open() override;
+  [[gnu::cold]] Result<ReplicaLog*> open() override;
   Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options) override;
   Result<void> propose(std::span<const Record> records, const AppendOptions& options,
                        SubmitHandler done) override;
   Result<void> submit(std::span<const FrameBody> frames, Offset expected_end,
                       SubmitHandler done) override;
   Result<void> await(Offset needed, Visible visible, const Deadline& deadline) override;
-  Result<void> truncate_prefix(Offset start) override { return writer_->truncate_prefix(start); }
+  [[gnu::cold]] Result<void> truncate_prefix(Offset start) override {
+    return writer_->truncate_prefix(start);
+  }
   Result<OpenedPosition> open_position(std::string_view name,
                                        const NamedReaderOptions& options) override;
-  PinList positions() const override { return writer_->positions()->list(); }
+  [[gnu::cold]] PinList positions() const override { return writer_->positions()->list(); }
   void close(CloseStep step) override;
 
  private:

@@ -13,26 +13,26 @@
 
 namespace varve::inline v0::detail {
 
-// A log's side of its journal. Thread-safe.
+// A log's side of its journal. Thread-safe. See Feature for why the functions have bodies.
 class SharedSync {
  public:
   virtual ~SharedSync() = default;
 
-  virtual void note_append() noexcept = 0;  // under the append mutex
+  virtual void note_append() noexcept {}  // under the append mutex
   // Under the append mutex: whether a sync of that much normally goes to the journal.
-  virtual bool serves(std::uint64_t bytes) const noexcept = 0;
+  virtual bool serves(std::uint64_t /*bytes*/) const noexcept { return false; }
   // Returns true if all earlier appends are durable. Otherwise the log must sync its own files.
-  virtual bool flush(const Deadline& deadline, bool gathers) = 0;
+  virtual bool flush(const Deadline& /*deadline*/, bool /*gathers*/) { return false; }
   // The last shared sync that observers have not been told of. They are called by the log's own
   // callers, never by those of another log.
-  virtual std::optional<Synced> take_untold() noexcept = 0;
+  virtual std::optional<Synced> take_untold() noexcept { return std::nullopt; }
   // For the leader, after a waiter had to sync that much in the log's own files.
-  virtual void note_file_sync(std::uint64_t bytes) noexcept = 0;
+  virtual void note_file_sync(std::uint64_t /*bytes*/) noexcept {}
   // Under the append mutex, for the leader: the files are synced, and the log's end may move.
-  virtual void forget_collected() noexcept = 0;
+  virtual void forget_collected() noexcept {}
   // For the leader, after a change that may have removed the lease from the manifest.
-  virtual void release_if_unlisted() noexcept = 0;
-  virtual void close() noexcept = 0;  // after the last change of the manifest
+  virtual void release_if_unlisted() noexcept {}
+  virtual void close() noexcept {}  // after the last change of the manifest
 };
 
 // Thread-safe. The caller must not hold the append mutex unless noted.

@@ -89,7 +89,9 @@ class KeyGuard {
         : guard_(guard), inner_(guard.configured()), lists_(lists) {}
 
     KeyGuard& guard() const noexcept { return guard_; }
-    std::size_t overhead_bytes() const noexcept override { return inner_.overhead_bytes(); }
+    [[gnu::cold]] std::size_t overhead_bytes() const noexcept override {
+      return inner_.overhead_bytes();
+    }
     bool encrypts_new_data() const noexcept override { return inner_.encrypts_new_data(); }
     KeyNames held_key_names() const override { return inner_.held_key_names(); }
     std::optional<CipherKeyName> key_name_of(Bytes message) const noexcept override {

@@ -21,6 +21,9 @@ enum class CloseStep : std::uint8_t {
 };
 
 // The log holds none of its locks when it calls these.
+//
+// gcc inlines the only implementation of a pure virtual function on speculation, which links the
+// feature. So a function of such an interface has a body, or its implementation is [[gnu::cold]].
 class Feature {
  public:
   virtual ~Feature() = default;
@@ -29,7 +32,7 @@ class Feature {
   virtual Result<void> tick() { return {}; }
   // Whether the calling thread is in a callback that its work waits for.
   virtual bool runs_here() const noexcept { return false; }
-  virtual void close(CloseStep step) = 0;
+  virtual void close(CloseStep /*step*/) {}
 };
 
 // Thread-safe. It owns the features, each of which has a constant `slot`.
