@@ -32,5 +32,13 @@ TEST_CASE("sync count: creating, reopening and trimming take few syncs", "[log][
   CHECK(syncs_of(*storage, [&] { REQUIRE(log.truncate_prefix({1})); }) == 1);
 }
 
+TEST_CASE("sync count: overwriting the last record takes eight syncs", "[log][sync]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage);
+  for (int i = 0; i < 3; ++i) REQUIRE(append_text(log, "x", {Ack::disk}));
+  CHECK(syncs_of(*storage, [&] { REQUIRE(log.truncate_suffix({2})); }) <= 4);
+  CHECK(syncs_of(*storage, [&] { REQUIRE(append_text(log, "y", {Ack::disk})); }) <= 4);
+}
+
 }  // namespace sync_count_tests
 }  // namespace varve::test

@@ -59,8 +59,11 @@ inline Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
                    "; run `varve verify`");
   (void)store_index(*core.storage, *made.index, {meta.base_offset},
                     {core.log, meta.id, meta.end_position});  // optional
-  VARVE_TRY(versions.sync_names());
-  VARVE_TRY(versions.remove_files(old));
+  // If the rename has removed the only original, the sync that ends its deletion serves both.
+  const bool is_removed = old.size() == 1 && old.front().base_offset == meta.base_offset;
+  if (!is_removed) VARVE_TRY(versions.sync_names());
+  VARVE_TRY_ASSIGN(const std::size_t gone, versions.remove_files(old));
+  if (is_removed && gone == 0) VARVE_TRY(versions.sync_names());
   return {};
 }
 
