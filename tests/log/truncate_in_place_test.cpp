@@ -1,4 +1,5 @@
 // Log::truncate_suffix leaves the whole frames of a large segment in their file.
+#include "support/comes_true.hpp"
 #include "support/reusing_log.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"
@@ -52,6 +53,19 @@ TEST_CASE("truncate_suffix: the rest of the file is freed beside a reader", "[lo
   const SegmentInfo shortened = log.segments().front();
   CHECK(large.storage->stat(shortened.file).value().size == shortened.bytes);
   CHECK(read_values(log, {}).size() == 1500);
+}
+
+TEST_CASE("truncate_suffix: a read-only log goes on after the rest is freed", "[log][truncate]") {
+  LargeSegment large;
+  const Log tailer = open_log(large.storage, {.access = Access::read_only});
+  REQUIRE(large.log.truncate_suffix({1500}));
+  REQUIRE(append_text(large.log, "next", {}));
+  REQUIRE(large.log.close());
+  REQUIRE(comes_true([&] {
+    (void)tailer.wait(tailer.end_offset(), std::chrono::milliseconds(1));
+    return tailer.end_offset() == Offset{1501};
+  }));
+  CHECK(read_values(tailer, {1500}) == std::vector<std::string>{"next"});
 }
 
 TEST_CASE("truncate_suffix: a later segment with the file's name is not cut", "[log][truncate]") {

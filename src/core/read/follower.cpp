@@ -508,10 +508,10 @@ bool Follower::was_replaced(const Manifest& manifest, bool file_gone) const {
   // A replica enlarges its active segment by replacing the file.
   if (!file_gone || manifest.replicated) return false;
   const auto is_followed = [&](const SegmentMeta& meta) { return meta.id == meta_.id; };
-  const bool dropped =
-      meta_.id < manifest.next_segment_id &&
-      std::none_of(manifest.segments.begin(), manifest.segments.end(), is_followed);
-  return !dropped;
+  const auto listed = std::ranges::find_if(manifest.segments, is_followed);
+  if (listed == manifest.segments.end()) return meta_.id >= manifest.next_segment_id;
+  // A suffix truncation copies the last frame that stays, and later replaces the file before it.
+  return listed + 1 == manifest.segments.end() || !listed[1].is_compacted();
 }
 
 // Looks whether the manifest has changed, and if so takes the log's structure from it anew.
