@@ -10,6 +10,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/faulty_storage.hpp"
 
@@ -81,6 +82,25 @@ TEST_CASE("durable end: a manifest that may not be durable ends the log", "[reco
   REQUIRE(!log.truncate_prefix(log.segments()[2].offsets.begin));
   storage->clear_faults();
   CHECK(fails_with(append_text(log, "x", {Ack::disk}), Errc::failed));
+}
+
+TEST_CASE("durable end: a reader syncs the manifest of a killed writer", "[recovery]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage);
+  REQUIRE(append_text(log, "x", {Ack::disk}));
+  std::shared_ptr<FaultyStorage> killed;
+  storage->on_call([&](StorageOp op, std::string_view name) {
+    if (op == StorageOp::sync && name == "MANIFEST.spare")
+      killed = storage->copy_after_kill(make_memory_storage()).value();
+  });
+  REQUIRE(log.skip_to({100}));
+  storage->on_call({});
+  REQUIRE(killed);
+  const std::uint64_t generation = detail::load_manifest(*killed).value().value().generation;
+  REQUIRE(detail::sync_tail(*killed, Options(), generation).value().value() == 100);
+  const auto medium = make_memory_storage();
+  REQUIRE(killed->copy_medium({.keep = 0}, *medium));
+  CHECK(open_log(medium).end_offset() == Offset{100});
 }
 
 TEST_CASE("durable end: recovery changes no byte of a torn tail", "[recovery]") {

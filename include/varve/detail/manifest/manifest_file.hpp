@@ -323,6 +323,18 @@ inline Result<void> settle_manifest(StorageBackend& storage) {
   return files.settle();
 }
 
+// For a reader, which cannot settle it: syncs a manifest that a killed writer has only written.
+inline Result<void> sync_manifest(StorageBackend& storage) {
+  ManifestFiles files(storage);
+  VARVE_TRY(files.read(/*all_slots=*/true));
+  if (files.is_settled()) return {};
+  for (const std::string_view name : {manifest_spare_name, manifest_name}) {
+    VARVE_TRY_ASSIGN(const auto file, storage.open(name, OpenMode::read));
+    VARVE_TRY(file->sync());
+  }
+  return {};
+}
+
 // Stores the manifest of a new, copied or salvaged log, which needs free space. A transient error (see
 // is_transient) changes nothing; after any other it is not known what the disk holds.
 inline Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest) {

@@ -206,6 +206,7 @@ inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
   VARVE_TRY_ASSIGN(const Structure structure, look_at(storage));
   if (structure.manifest.generation != generation) return std::optional<std::uint64_t>();
   const auto synced = recover_as(storage, structure, options, SurveyFor::syncing);
+  if (synced) VARVE_TRY(sync_manifest(storage));
   VARVE_TRY(storage.sync_names());
   VARVE_TRY_ASSIGN(const Structure now, look_at(storage));
   if (now != structure) return std::optional<std::uint64_t>();
