@@ -181,6 +181,24 @@ TEST_CASE("replica: the power may go while a cut is finished that a dead process
   CHECK(log.end_offset() == Offset{2});
 }
 
+TEST_CASE("replica: the index of a segment that was cut does not come back",
+          "[log][replica][crash]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  const LoneReplica replica;
+  replica.replicator->agrees = false;
+  Log log = open_log(storage, replica.options());
+  for (int i = 0; i < 5; ++i) REQUIRE(append_text(log, "x"));
+  REQUIRE(log.close());
+  log = open_log(storage, replica.options());
+  REQUIRE(replica.log().append(std::vector{control("listed")}));
+  const std::string index = "00000000000000000000.idx";
+  REQUIRE((storage->stat(index) && storage->sync_names()));
+  REQUIRE(replica.log().truncate(2));
+  const auto medium = make_memory_storage();
+  REQUIRE(storage->copy_medium({.keep = 0}, *medium));
+  CHECK_FALSE(medium->stat(index));
+}
+
 TEST_CASE("replica: what cannot be taken back for want of room can be later", "[log][replica]") {
   for (std::uint64_t n = 0;; ++n) {
     CAPTURE(n);

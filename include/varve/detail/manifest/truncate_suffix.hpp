@@ -76,7 +76,8 @@ inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest,
         **file, {last.end_position},
         {last.end_offset, last.end_sequence, manifest.append_time_ms, manifest.epoch(), 0},
         old_end));
-    (void)storage.remove(index_name({last.base_offset}));  // of what was there before
+    // If a power loss brought it back, it would pass for that of other entries with the same end.
+    if (storage.remove(index_name({last.base_offset}))) VARVE_TRY(storage.sync_names());
     end_offset = last.end_offset;
   }
   manifest.truncating = false;
