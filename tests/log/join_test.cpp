@@ -32,4 +32,19 @@ TEST_CASE("join: a rewritten segment may overlap the next snapshot", "[snapshot]
   CHECK(letters == "abcdefghi");
 }
 
+TEST_CASE("join: a batch without its first records does not replace the whole one", "[snapshot]") {
+  Log log = Log::open(make_memory_storage()).value();
+  const std::vector<Record> batch(10, Record{.value = bytes("value")});
+  log.append(batch).value();
+  const std::vector<std::shared_ptr<StorageBackend>> parts{make_memory_storage(),
+                                                           make_memory_storage(), nullptr};
+  log.snapshot(*parts[0]).value();
+  log.truncate_prefix({4}).value();
+  log.snapshot(*parts[1]).value();
+  std::size_t next = 0;
+  const auto joined = join_snapshots([&] { return parts.at(next++); }, *make_memory_storage());
+  REQUIRE_FALSE(joined);
+  CHECK(joined.error() == Errc::invalid_argument);
+}
+
 }  // namespace varve::test

@@ -73,9 +73,24 @@ class Joiner {
     return {};
   }
 
+  // Whether its first batch has lost the records below the start, and not by compaction. That batch
+  // would take the place of the one that has them.
+  static Result<bool> begins_in_erased_batch(const Manifest& part, StorageBackend& from) {
+    const SegmentMeta& meta = part.segments.front();
+    if (!meta.is_compacted() || meta.base_offset >= part.start_offset || part.has_prefix() ||
+        std::max(part.cleaned_offset, part.compared_offset) > meta.base_offset)
+      return false;
+    VARVE_TRY_ASSIGN(const auto file, map_listed(from, meta, part.log));
+    MappedSource source = file->source({meta.end_position});
+    VARVE_TRY_ASSIGN(const Frame first,
+                     FrameReader(source, file->header.salt).read({segment_header_bytes}));
+    return first.good() && first.count != 0 &&
+           first.end_offset() == part.start_offset + first.count;
+  }
+
   // Compaction may have merged the segments of earlier snapshots into the first one of `part`, and
   // replicas begin their segments at different offsets.
-  Result<void> make_way(const Manifest& part, const StorageBackend& from) {
+  Result<void> make_way(const Manifest& part, StorageBackend& from) {
     const std::uint64_t base = part.segments.front().base_offset;
     const Error misfit(Errc::invalid_argument,
                        from.describe() + ": its first segment begins at offset " +
@@ -83,6 +98,12 @@ class Joiner {
                            std::to_string(joined_.next_offset));
     if (part.start_offset > joined_.next_offset || part.next_offset < joined_.next_offset)
       return misfit;
+    VARVE_TRY_ASSIGN(const bool lacks_records, begins_in_erased_batch(part, from));
+    if (lacks_records)
+      return Error(Errc::invalid_argument,
+                   from.describe() + ": the log was truncated inside a batch, at offset " +
+                       std::to_string(part.start_offset) +
+                       "; take this snapshot with SnapshotOptions::offsets from a later segment");
     while (!joined_.segments.empty() && joined_.segments.back().base_offset >= base) {
       VARVE_TRY(to_.remove(joined_.segments.back().name()));
       (void)to_.remove(index_name({joined_.segments.back().base_offset}));
