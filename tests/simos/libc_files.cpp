@@ -221,7 +221,9 @@ ssize_t pwritev2(int fd, const iovec* pieces, int count, off_t position, int fla
 }
 
 int fallocate(int fd, int mode, off_t position, off_t size) {
-  if (own_disk() == nullptr || mode != 0) return VARVE_REAL(fallocate)(fd, mode, position, size);
+  constexpr int unshare_range = 0x40;  // how the log allocates on XFS
+  if (own_disk() == nullptr || (mode & ~unshare_range) != 0)
+    return VARVE_REAL(fallocate)(fd, mode, position, size);
   if (!admits_write(fd, position + size)) return -1;
   return position + size > file_size_of(fd) ? VARVE_REAL(ftruncate)(fd, position + size) : 0;
 }
