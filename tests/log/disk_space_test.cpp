@@ -108,6 +108,18 @@ TEST_CASE("disk space: an operator's trim is erased within a minute, or by closi
   check_holds_only(storage, {{70}, {500}});
 }
 
+TEST_CASE("disk space: an operator's trim needs no free space, also without reuse", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 4U << 20U);
+  Log log = open_log(disk, manual(false));
+  detail::erase_trimmed_records(log);
+  append_batches(log, 10, {{0}, {70}});
+  disk->overdraw(4U << 20U);
+  REQUIRE(log.truncate_prefix({70}));
+  disk->empty();
+  REQUIRE(log.close());
+  check_holds_only(disk, {{70}, {500}});
+}
+
 TEST_CASE("disk space: a replica erases a trim once the segment is released", "[space]") {
   const auto storage = make_memory_storage();
   LoneReplica replica;
@@ -236,6 +248,20 @@ TEST_CASE("disk space: a default write-ahead log stores checkpoints on a full di
   }
   CHECK(log.start_offset() == log.end_offset());
   CHECK(text(copy_files(*disk).at("CHECKPOINT.spare")).find("sss") == std::string_view::npos);
+}
+
+TEST_CASE("disk space: a reserve that was made on a full disk grows again", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 32U << 20U);
+  Log log = open_log(disk, manual());
+  append_batch(log, 5);
+  REQUIRE(log.checkpoint({0}, bytes("state")));
+  disk->fill();
+  REQUIRE(log.checkpoint({0}, bytes("state")));
+  disk->empty();
+  REQUIRE(log.roll());
+  disk->fill();
+  const std::string larger(500'000, 's');
+  CHECK(log.checkpoint(log.end_offset(), bytes(larger)));
 }
 
 TEST_CASE("disk space: a lowered limit drops its segments in one commit", "[space]") {

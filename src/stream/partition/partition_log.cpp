@@ -28,7 +28,8 @@ Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
   VARVE_TRY_ASSIGN(Log log,
                    Log::open(make_metered_storage(*std::move(storage), space), std::move(options)));
   space->set_recovering(false);
-  detail::erase_trimmed_records(log);  // only an operator's deletion ends inside a segment
+  // Only an operator's deletion ends inside a segment. It waits for the erasure only on request.
+  if (context.options.reuse_segments.value_or(true)) detail::erase_trimmed_records(log);
   return std::make_shared<PartitionLog>(std::make_shared<Log>(std::move(log)));
 }
 

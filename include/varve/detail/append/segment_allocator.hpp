@@ -100,7 +100,7 @@ class SegmentAllocator {
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
     if (spare_ && spare_->capacity() >= least) return {};
     discard_locked();
-    VARVE_TRY(core_.space.keep_reserve());
+    VARVE_TRY(core_.space.renew_reserve());
     SegmentHeader header;
     header.log = core_.log;
     header.id = next_segment_id_;

@@ -33,6 +33,7 @@ struct SpaceUse {
 VARVE_EXPORT std::vector<SpaceUse> disk_account(const Log& log);
 
 // From now on the writer erases the records below its start within a minute, or when it closes.
+// No call waits for that, even with Options::reuse_segments off.
 VARVE_EXPORT void erase_trimmed_records(Log& log);
 
 }  // namespace varve::inline v0::detail

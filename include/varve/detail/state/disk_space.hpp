@@ -84,7 +84,9 @@ class DiskSpace {
   }
 
   // Whether the records below the start are erased before the call that removes them returns.
-  bool erases_at_once() const noexcept { return !options_.reuse_segments.value_or(true); }
+  bool erases_at_once() const noexcept {
+    return !options_.reuse_segments.value_or(true) && !erases_heads_;
+  }
   void erase_heads() {
     erases_heads_ = true;
     note();
@@ -98,6 +100,11 @@ class DiskSpace {
   // Gets the space of the next checkpoint. Appends call it before they take any. Fails only with
   // Options::checkpoint_reserve_bytes.
   Result<void> keep_reserve();
+  // The same before a new segment. It also enlarges a reserve that was made on a short disk.
+  Result<void> renew_reserve() {
+    if (is_reserve_short_.exchange(false)) has_reserve_ = false;
+    return keep_reserve();
+  }
   // The log needs a reserve even before its first checkpoint.
   void expect_checkpoints();
   // Renames the reserve to `name`, and returns whether there was one. If so, end_loan() must follow
@@ -179,6 +186,7 @@ class DiskSpace {
 
   std::mutex reserve_mutex_;
   std::atomic<bool> has_reserve_{false};  // all that is needed, which may be none
+  std::atomic<bool> is_reserve_short_{false};
   std::atomic<bool> expects_checkpoints_{false};
   bool is_lent_ = false;
   bool is_retired_ = false;

@@ -69,8 +69,9 @@ inline Result<void> DiskSpace::grow_reserve() {
   VARVE_TRY(reserve(state));
   // By default the state may grow by a quarter, as far as the disk can spare that.
   const std::uint64_t spared = storage_.available_bytes().value_or(0) / 16;
-  auto grown = reserve(
-      state + (asked != 0 ? asked : std::min(std::max(state / 4, small_file_bytes), spared)));
+  const std::uint64_t growth = std::max(state / 4, small_file_bytes);
+  auto grown = reserve(state + (asked != 0 ? asked : std::min(growth, spared)));
+  is_reserve_short_ = asked == 0 && (!grown || spared < growth);
   has_reserve_ = grown || asked == 0;
   return has_reserve_ ? Result<void>() : grown;
 }
