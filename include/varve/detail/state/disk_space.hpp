@@ -101,10 +101,7 @@ class DiskSpace {
   // Options::checkpoint_reserve_bytes.
   Result<void> keep_reserve();
   // The same before a new segment. It also enlarges a reserve that was made on a short disk.
-  Result<void> renew_reserve() {
-    if (is_reserve_short_.exchange(false)) has_reserve_ = false;
-    return keep_reserve();
-  }
+  Result<void> renew_reserve();
   // The log needs a reserve even before its first checkpoint.
   void expect_checkpoints();
   // Renames the reserve to `name`, and returns whether there was one. If so, end_loan() must follow

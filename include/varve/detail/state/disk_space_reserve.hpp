@@ -17,6 +17,11 @@ inline Result<void> DiskSpace::keep_reserve() {
                  "or lower Options::checkpoint_reserve_bytes");
 }
 
+inline Result<void> DiskSpace::renew_reserve() {
+  if (is_reserve_short_.exchange(false)) has_reserve_ = false;
+  return keep_reserve();
+}
+
 inline void DiskSpace::expect_checkpoints() {
   if (expects_checkpoints_.exchange(true)) return;
   const std::lock_guard lock(reserve_mutex_);
