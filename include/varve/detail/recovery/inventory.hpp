@@ -27,10 +27,10 @@ struct Inventory {
     std::uint64_t size = 0;
     friend bool operator==(const File&, const File&) = default;
   };
-  std::vector<File> segments{};          // by base offset
-  std::vector<File> compacted{};         // that have not taken their place yet, likewise
-  std::vector<std::uint64_t> indexes{};  // of segments with these base offsets
-  std::vector<std::uint64_t> unfinished_indexes{};
+  std::vector<File> segments{};            // by base offset
+  std::vector<File> compacted{};           // that have not taken their place yet, likewise
+  std::vector<std::uint64_t> indexes{};    // of segments with these base offsets
+  std::vector<std::string> unfinished{};   // names of small files that were never renamed
   std::vector<std::string> checkpoints{};  // names
   std::vector<std::string> free_files{};   // names
   bool has_replica_state = false;
@@ -119,8 +119,9 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
     }
     if (const auto index = parse_offset_name(entry.name, index_suffix))
       inventory.indexes.push_back(index->value);
-    if (const auto index = parse_offset_name(entry.name, index_new_suffix))
-      inventory.unfinished_indexes.push_back(index->value);
+    if (entry.name.ends_with(index_new_suffix) || entry.name == manifest_new_name ||
+        entry.name == pins_new_name || entry.name == values_new_name)
+      inventory.unfinished.push_back(entry.name);
     if (is_checkpoint_name(entry.name)) inventory.checkpoints.push_back(entry.name);
     if (entry.name.ends_with(free_suffix)) inventory.free_files.push_back(entry.name);
     if (entry.name == replica_name) inventory.has_replica_state = true;

@@ -342,8 +342,7 @@ inline std::vector<DroppedSegment> removed_by_opening(StorageBackend& storage,
 // Those of segments that are gone, and what was never finished.
 inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manifest,
                                  const Inventory& inventory) {
-  for (const std::uint64_t base_offset : inventory.unfinished_indexes)
-    (void)storage.remove(offset_name({base_offset}, index_new_suffix));
+  for (const std::string& name : inventory.unfinished) (void)storage.remove(name);
   for (const std::uint64_t base_offset : inventory.indexes)
     if (!manifest.lists(base_offset)) (void)storage.remove(index_name({base_offset}));
 }
@@ -427,7 +426,6 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
     recovered.has_durable_names = true;
   }
   for (const TailSegment* segment : sealed) tidy(storage, recovered.manifest.log, *segment);
-  remove_stray_indexes(storage, recovered.manifest, found.inventory);
   recovered.end.segment_id = recovered.end.segment_end = 0;
   if (!recovered.manifest.segments.empty()) {
     const SegmentMeta& last = recovered.manifest.segments.back();
@@ -511,6 +509,8 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   } else {
     VARVE_TRY(settle_tail(storage, options, found, recovered, resumable_lease));
   }
+  // A power loss can bring them back beside a clean manifest too.
+  remove_stray_indexes(storage, recovered.manifest, found.inventory);
   if (recovered.manifest.is_copy) VARVE_TRY(adopt_copy(storage, recovered.manifest, options));
   if (!recovered.manifest.dropped.empty()) {
     found.tail.clear();  // closes what is about to be removed
