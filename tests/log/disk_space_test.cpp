@@ -199,11 +199,14 @@ TEST_CASE("disk space: a burst of suffix truncations leaves no free files", "[sp
 TEST_CASE("disk space: a snapshot has no removed records", "[space]") {
   const auto storage = make_memory_storage();
   Log log = open_log(storage, manual(true));
+  const bool share = GENERATE(false, true);
+  const bool rolls = GENERATE(false, true);
+  const Offset start{GENERATE(70U, 100U)};
   OffsetRange kept{{0}, {500}};
   SECTION("below the start") {
-    kept.begin = {GENERATE(70U, 100U)};
+    kept.begin = start;
     append_batches(log, 10, {{0}, kept.begin});
-    if (GENERATE(false, true)) REQUIRE(log.roll());
+    if (rolls) REQUIRE(log.roll());
     REQUIRE(log.truncate_prefix(kept.begin));
   }
   SECTION("after the end") {
@@ -212,7 +215,6 @@ TEST_CASE("disk space: a snapshot has no removed records", "[space]") {
   }
   REQUIRE(any_file_holds(*storage, "secret"));
   const auto copy = make_memory_storage();
-  const bool share = GENERATE(false, true);
   REQUIRE(log.snapshot(*copy, {.share = share}));
   check_holds_only(copy, kept);
   CHECK(read_values(log, kept.begin).size() == kept.size());

@@ -150,8 +150,13 @@ void Reclaimer::erase_when_due(Deadline& next) {
   const std::vector<SegmentMeta> tails = space_.due_tails(/*all=*/false, next);
   const bool is_head_due = space_.is_head_due(next);
   if (core_.tasks.has_threads() && Steady::now() < next_erasure_.load()) return;
-  auto erased = tails.empty() ? Result<void>() : erase_tail(tails.front());
-  if (erased && tails.size() > 1) be_called_in(next, std::chrono::milliseconds(1));
+  Result<void> erased;
+  for (const SegmentMeta& segment : tails) {
+    if (auto one = erase_tail(segment); !one) erased = std::move(one);
+    if (!core_.tasks.has_threads() || !erased) continue;
+    be_called_in(next, std::chrono::milliseconds(1));  // other logs need this thread too
+    break;
+  }
   if (auto head = is_head_due ? erase_head(/*waits=*/false) : Result<void>(); erased)
     erased = std::move(head);
   if (erased || erased.error() == Errc::closed || core_.failure.happened()) return;

@@ -77,7 +77,8 @@ inline Result<SegmentScan> scan_again(StorageBackend& storage, LogId log,
     return scan_segment(source, *file, segment.file_size, segment.meta.start(), options);
   }
   VARVE_TRY(file->map(segment.file_size, MapMode::read));
-  MappedSource source = file->source({segment.file_size});
+  // After the end there may be a hole, and on a full tmpfs even reading one needs space.
+  MappedSource source = file->source({std::min(segment.file_size, options.stop)});
   return scan_segment(source, *file, segment.file_size, segment.meta.start(), options);
 }
 
