@@ -47,14 +47,14 @@ struct SigbusGuard::Slot {
 
 namespace {
 
-using Slot = SigbusGuard::Slot;
+using GuardSlot = SigbusGuard::Slot;
 
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free);
 static_assert(std::atomic<std::uintptr_t>::is_always_lock_free);
 static_assert(std::atomic<bool>::is_always_lock_free);
 
 struct Chunk {
-  std::array<Slot, 64> slots{};
+  std::array<GuardSlot, 64> slots{};
   std::atomic<Chunk*> next{nullptr};
 };
 
@@ -70,16 +70,16 @@ constexpr std::size_t replaced_handlers_max = 16;
 constinit Chunk first_chunk;
 constinit std::mutex registry_mutex;
 constinit Chunk* last_chunk = nullptr;
-constinit Slot* first_free = nullptr;
+constinit GuardSlot* first_free = nullptr;
 // Written before the handler is installed; 0: not yet.
 constinit std::uintptr_t system_page_bytes = 0;
 constinit std::array<ReplacedHandler, replaced_handlers_max> replaced_handlers{};
 constinit std::size_t replaced_handler_count = 0;
 constinit std::atomic<bool> warns_if_replaced{false};  // installed, and no warning since
 
-Slot* find_slot(std::uintptr_t address) noexcept {
+GuardSlot* find_slot(std::uintptr_t address) noexcept {
   for (Chunk* chunk = &first_chunk; chunk != nullptr; chunk = chunk->next.load()) {
-    for (Slot& slot : chunk->slots) {
+    for (GuardSlot& slot : chunk->slots) {
       if (slot.holds(address)) return &slot;
     }
   }
@@ -94,7 +94,7 @@ bool is_synchronous(const siginfo_t& info) noexcept {
 bool replace_page(const siginfo_t& info) noexcept {
   if (platform::bus_error(info) != platform::BusError::bad_page) return false;
   const auto address = reinterpret_cast<std::uintptr_t>(info.si_addr);
-  Slot* const slot = find_slot(address);
+  GuardSlot* const slot = find_slot(address);
   if (slot == nullptr) return false;
   // The flag comes first: no other thread may read the zeros without seeing it.
   slot->faulted.store(true);
@@ -183,14 +183,14 @@ bool install_handler() noexcept {
   return true;
 }
 
-Slot* take_slot() {
+GuardSlot* take_slot() {
   const std::lock_guard lock(registry_mutex);
   if (system_page_bytes == 0) (void)install_handler();
   if (first_free == nullptr) {
     Chunk* const more = last_chunk == nullptr ? &first_chunk : new Chunk;
     if (last_chunk != nullptr) last_chunk->next.store(more);
     last_chunk = more;
-    for (Slot& slot : more->slots) slot.next_free = std::exchange(first_free, &slot);
+    for (GuardSlot& slot : more->slots) slot.next_free = std::exchange(first_free, &slot);
   }
   return std::exchange(first_free, first_free->next_free);
 }
