@@ -156,6 +156,7 @@ endif()
 # The tests of the parts in src/ need them to be visible, which a shared library's are not.
 get_target_property(library_type varve TYPE)
 set(parts "stream/format|platform|runtime|storage|append|read|maintenance|admin|log|net|auth|http")
+string(APPEND parts "|compaction|keys|journal|async|replica")
 function(drop_tests_of_parts tests)
   set(kept "")
   foreach(source IN LISTS ${tests})
