@@ -212,6 +212,16 @@ TEST_CASE("reader commit: unsynced ones open the file once, and notice every cha
   CHECK(Rig::position(open_log(directory.path(), read_only())) == Offset{6});
 }
 
+TEST_CASE("reader commit: notices a deletion on a storage without is_named",
+          "[log][named_reader]") {
+  Rig rig;
+  Reader reader = rig.open({.ack = Ack::os});
+  for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
+  REQUIRE(rig.storage->remove(pin_file));
+  REQUIRE(finish_job(reader));
+  CHECK(Rig::position(rig.writer) == Offset{6});
+}
+
 TEST_CASE("reader commit: revision 1 of the file is written byte for byte", "[log][golden]") {
   Rig rig;
   Reader reader = rig.open();

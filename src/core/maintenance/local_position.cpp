@@ -89,7 +89,8 @@ Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
     VARVE_TRY(file->retire(durable_slot_));
     slots_.at(std::exchange(durable_slot_, spare)).reset();
   } else {
-    kept_file_ = std::move(file);
+    may_keep_file_ = may_keep_file_ || file->knows_its_name();
+    if (may_keep_file_) kept_file_ = std::move(file);
     return true;
   }
   // If the old position has expired during the sync, retention may have missed the new one.

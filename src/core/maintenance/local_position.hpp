@@ -61,6 +61,7 @@ class LocalPosition final : public ReaderPosition {
   std::size_t durable_slot_ = 0;           // holds `durable_`
   ReaderSlots slots_{};                    // what the file holds; both are empty if that is unknown
   std::optional<ReaderFile> kept_file_{};  // from an unsynced commit until the next
+  bool may_keep_file_ = false;             // its deletion would be noticed
   bool closed_ = false;
   // An event loop must not wait for a renewal's sync, and neither must the watches of other logs.
   Tasks renewer_{core_->options.background};

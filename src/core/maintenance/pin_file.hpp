@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/observer.hpp"
 #include "varve/pin.hpp"
@@ -85,6 +86,8 @@ class ReaderFile {
 
   // False if the file was deleted or replaced since it was opened.
   bool is_named() const { return file_->is_named(name_); }
+  // Whether is_named() can tell. A storage that does not implement it affirms any name.
+  bool knows_its_name() const { return !file_->is_named(readers_name); }
 
   Result<void> write(std::size_t slot, const ReaderPin& stored) const;
   Result<void> retire(std::size_t slot) const;
