@@ -1,8 +1,10 @@
 // Reading single records of large batches. What a read verifies shows in the damage that it notices.
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "support/log_tools.hpp"
@@ -229,6 +231,37 @@ TEST_CASE("point read: seeks within a compressed batch decompress it once", "[lo
     REQUIRE(batch.reader.advance());
     CHECK(text(*batch.reader.record().value) == other);
   }
+}
+
+// Makes the disk fail once, after a batch was verified and while it is decompressed.
+struct FailingDiskCodec final : RunCodec {
+  Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
+    auto size = RunCodec::decompress(in, out);
+    if (file.empty()) return size;
+    std::filesystem::resize_file(std::exchange(file, {}), 0);
+    const std::byte unread = *static_cast<const volatile std::byte*>(in.data());
+    std::ranges::replace(out, std::byte{'v'}, unread);
+    return size;
+  }
+  mutable std::filesystem::path file;
+};
+
+TEST_CASE("point read: forgets what it has decompressed while the disk failed", "[log][read]") {
+  const TempDir dir;
+  const auto codec = std::make_shared<FailingDiskCodec>();
+  Options options = point_options();
+  options.compression.codec = codec;
+  Log log = open_log(dir.path(), options);
+  append_point_batch(log, 500);
+  REQUIRE(log.roll());
+  const std::filesystem::path path = dir.path() / detail::segment_name({0});
+  const std::string content = read_file(path);
+  codec->file = path;
+  Reader reader = log.reader({0});
+  REQUIRE_FALSE(reads_at(reader, 7));
+  REQUIRE(reader.status().error().code() == std::errc::io_error);
+  write_file(path, content);
+  CHECK(reads_at(reader, 7));
 }
 
 TEST_CASE("scan: any mix of records reads back as it was appended", "[log][read]") {

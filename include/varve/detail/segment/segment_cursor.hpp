@@ -261,6 +261,8 @@ class SegmentCursor {
     }
     if (frame_.next >= expected_) return {};
     const auto entered = frame_.enter(frame, name(), verbatim);
+    // The file may have turned to zeros since the frame was verified.
+    if (frame.header.is_compressed() && segment_.faulted()) frame_.forget_unpacked();
     return entered.has_value() ? Result<void>() : fail_frame(entered.error());
   }
 

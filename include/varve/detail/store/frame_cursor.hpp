@@ -68,6 +68,9 @@ class FrameCursor : public RecordCursor {
   bool has_unpacked(const Frame& frame) const noexcept {
     return buffers_ && buffers_->unpacked && buffers_->unpacked_header == frame.header;
   }
+  void forget_unpacked() noexcept {
+    if (buffers_) buffers_->unpacked.reset();
+  }
 
   // Enters an open frame at its first record, because it has no table of records yet.
   void enter_growing(const Frame& frame) noexcept {
