@@ -18,6 +18,7 @@
 #include "support/lone_replica.hpp"
 #include "support/small_log.hpp"
 #include "support/temp_dir.hpp"
+#include "support/toy_cipher.hpp"
 #include "varve/detail/state/segment_cache.hpp"
 
 namespace varve::test {
@@ -184,6 +185,19 @@ TEST_CASE("mapped segments: a writer's read starts the timer", "[log][mapped]") 
     REQUIRE(bench.log->tick());  // ends the period that the timer has begun
     CHECK(comes_true([&] { return bench.mapped() == 0; }));
   }
+}
+
+TEST_CASE("mapped segments: the trial of a cipher leaves none", "[log][mapped]") {
+  MappedLog bench(Access::read_write, Background::manual);
+  bench.segments = bench.log->segments();
+  REQUIRE(bench.log->roll());
+  bench.log.reset();
+  Options options = small_log();
+  options.environment = bench.clock;
+  options.background = Background::thread;
+  options.cipher = std::make_shared<ToyCipher>(ToyKeys{1});
+  bench.log = open_log(bench.directory.path(), options);
+  CHECK(bench.mapped() == 0);
 }
 
 TEST_CASE("mapped segments: a read-only log closes the idle ones itself", "[log][mapped]") {

@@ -248,6 +248,7 @@ Result<void> Log::Impl::start_tasks() {
   Tasks& tasks = core->tasks;
   if (core->options.compaction) VARVE_TRY(core->options.compaction->attach({*this}));
   if (!tasks.has_threads()) return {};
+  core->segments.forget_below(offset_max.value);  // what opening has mapped got no timer
   add_close_idle();
   // What matters of their errors is told to the observer and to appends.
   VARVE_TRY(tasks.start(Work::prepare, [this](Deadline& next) {
