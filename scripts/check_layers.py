@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parent.parent
 PUBLIC = "include/varve"
 DETAIL = "include/varve/detail"
 
-# The features that attach to the plain log. Each has its headers in DETAIL and the rest in src/core.
+# The features that attach to the plain log. Each has a folder in DETAIL and one in src/core.
 FEATURES = "compaction keys journal async replica".split()
 
 # The core from the bottom up. A folder may include the folders before it, so the plain log includes
