@@ -1,5 +1,5 @@
 // Explorer: one life of a machine with one log, or with several on one journal. It runs a workload,
-// and hands the machine to RestartCheck before each storage call and after each step. All of it
+// and hands the machine to RestartCheck and SpaceCheck before each storage call and after each step. All of it
 // follows from the seed.
 #pragma once
 
@@ -13,13 +13,15 @@
 
 #include "log_workload.hpp"
 #include "restart_check.hpp"
+#include "space_check.hpp"
 #include "support/sweep.hpp"
 
 namespace varve::test {
 
 class Explorer {
  public:
-  explicit Explorer(std::uint64_t seed) : random_(seed), restarts_(split_mix(seed), findings_) {
+  explicit Explorer(std::uint64_t seed)
+      : random_(seed), restarts_(split_mix(seed), findings_), space_(~seed, findings_) {
     const bool has_several = seed % 5 == 1;
     if (has_several || seed % 5 == 0) machine_.disks.journal = make_disk("journal");
     if (!has_several) {
@@ -250,19 +252,30 @@ class Explorer {
   // ---- crash points ----
 
   // Between storage calls, stores into the mapped file have gone on.
-  void at_rest() { explore("after call " + std::to_string(call_)); }
+  void at_rest() {
+    const std::string where = "after call " + std::to_string(call_);
+    space_.audit(machine_, where);
+    for (std::size_t index = 0; index < members_.size(); ++index)
+      if (const auto& workload = members_[index].workload;
+          workload && !machine_.logs[index].may_fail)
+        findings_.report(where, audit_account(*machine_.disks.logs[index], workload->log()));
+    explore(where);
+  }
 
   // With more logs there are more points, and each costs more, so a life visits fewer of them.
   void explore(const std::string& where) {
     const std::uint64_t logs = machine_.logs.size();
     const std::uint64_t point = crash_points_++;
     if (!findings_.ok() || point % sweep_step() != 0) return;
-    if (split_mix(point) % (logs * logs) == 0) restarts_.run(machine_, where);
+    if (split_mix(point) % (logs * logs) != 0) return;
+    restarts_.run(machine_, where);
+    if (findings_.ok()) space_.run(machine_, where);
   }
 
   Findings findings_;
   Random random_;
   RestartCheck restarts_;
+  SpaceCheck space_;
   Machine machine_;
   SharedJournal journal_;
   std::vector<Member> members_;  // by the index of their log

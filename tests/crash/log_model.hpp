@@ -36,6 +36,7 @@ struct LogKind {
 struct OpenLog {
   Log log;
   ReplicaLog* replica = nullptr;  // null unless it is the writer of a replica
+  std::shared_ptr<SettableEnvironment> clock{};
 };
 
 // A value: each crashed state gets its own copy.
@@ -68,7 +69,8 @@ struct LogModel {
       compaction.delete_retention = std::chrono::milliseconds(0);
       compaction.key_map_bytes = 1;
     }
-    options.environment = std::make_shared<SettableEnvironment>(seed);
+    const auto clock = std::make_shared<SettableEnvironment>(seed);
+    options.environment = clock;
     options.codecs = {run_codec()};
     std::shared_ptr<LoneReplicator> replicator;
     if (kind.is_replica && access == Access::read_write) {
@@ -77,7 +79,7 @@ struct LogModel {
     }
     auto log = Log::open(storage, std::move(options));
     if (!log) return log.error();
-    return OpenLog{*std::move(log), replicator ? &replicator->log() : nullptr};
+    return OpenLog{*std::move(log), replicator ? &replicator->log() : nullptr, clock};
   }
 
   // A failed sync may lose as much as a power loss does.

@@ -59,6 +59,8 @@ class LogWorkload {
     append(packs ? 6 : 1, ack, packs);
   }
 
+  const Log& log() const noexcept { return log_; }
+
   void note_durable() { model_.records.durable_below(log_.durable_offset()); }
 
   // Stays above the records that are committed, or may have superseded others.

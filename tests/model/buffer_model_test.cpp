@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "support/disk_audit.hpp"
 #include "support/log_tools.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/shared_reader.hpp"
@@ -35,6 +36,7 @@ class BufferRun {
     options_.environment = std::make_shared<SettableEnvironment>(seed);
     options_.log_bytes_max = limit;
     options_.drop_oldest = seed % 3 != 0;
+    if (seed % 2 == 0) options_.reuse_segments = true;
     options_.delete_consumed = !options_.drop_oldest || random_.one_in(2);
     open();
     stored_ = resume();
@@ -51,6 +53,8 @@ class BufferRun {
     if (choice >= 75) append();
     REQUIRE(log_->end_offset().value == values_.size());
     REQUIRE(log_->metrics().bytes <= limit + value_bytes_max + 4096 + 1024);
+    REQUIRE(audit_files(*storage_, options_) == "");
+    REQUIRE(audit_account(*storage_, *log_) == "");
     REQUIRE(log_->readers().value().at(0).offset.value == stored_);
     REQUIRE(jobs_->dropped() == dropped_);
     if (!options_.drop_oldest) REQUIRE(log_->start_offset().value <= stored_);

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "support/disk_audit.hpp"
 #include "support/log_tools.hpp"
 #include "varve/values.hpp"
 
@@ -46,7 +47,23 @@ struct ExpectedLog {
     for (auto& pin : pins) pin.second = std::min(pin.second, end);
   }
 
+  void truncate_at(std::uint64_t offset) {
+    for (auto at = records.lower_bound(offset); at != records.end(); ++at)
+      truncated.add(at->second, "the truncated record at " + std::to_string(at->first));
+    end_at(offset);
+  }
+
+  // The truncated records, and those below an offset.
+  RemovedRecords removed(Offset below) const {
+    RemovedRecords all = truncated;
+    for (auto at = records.begin(); at != records.lower_bound(below.value); ++at)
+      all.add(at->second, "the trimmed record at " + std::to_string(at->first));
+    return all;
+  }
+
   void restart_at(std::uint64_t offset) {
+    for (const auto& [at, record] : records)
+      truncated.add(record, "the record at " + std::to_string(at) + " before a restart");
     records.clear();
     end_at(offset);
     start_min = start_max = durable = offset;
@@ -110,6 +127,7 @@ struct ExpectedLog {
   std::uint64_t durable = 0;
   std::uint64_t end = 0;
   std::map<std::uint64_t, OwnedRecord> records{};
+  RemovedRecords truncated{};
   std::set<std::uint64_t> batch_ends{0};
   std::optional<Checkpoint> checkpoint{};
   std::map<std::string, std::uint64_t> pins{};

@@ -82,6 +82,13 @@ class Run {
       INFO("features:" << features_ << "\nstep " << step << " after:" << history_);
       environment_->set(1'000'000 + step * 100);
       REQUIRE_NOTHROW((this->*call)());
+      REQUIRE(audit_files(*disk_) == "");
+      if (background_ == Background::manual) REQUIRE(audit_account(*disk_, *log_) == "");
+    }
+    INFO("features:" << features_ << "\nafter:" << history_);
+    if (background_ == Background::manual) {
+      REQUIRE_NOTHROW(pass_a_minute(*log_, *environment_).value());
+      require_at_rest(*log_);
     }
     REQUIRE_NOTHROW(close());
     REQUIRE(verify(*disk_).value().intact());
@@ -276,7 +283,7 @@ class Run {
     if (is_refused_as_compacted(done, offset)) return;
     done.value();
     await_handlers();
-    expected_.end_at(offset);
+    expected_.truncate_at(offset);
     REQUIRE(log_->end_offset().value == offset);
   }
 
@@ -305,7 +312,9 @@ class Run {
     expected_.make_durable(expected_.end);
     Options alone = options();
     alone.journal = nullptr;
-    expected_.require_equal(open_log(copy, alone));
+    const Log backup = open_log(copy, alone);
+    expected_.require_equal(backup);
+    REQUIRE(expected_.removed(backup.start_offset()).audit_erased(*copy) == "");
   }
 
   void read() {
@@ -319,6 +328,12 @@ class Run {
     REQUIRE(seen_.count == accepted_);
     await_handlers();
     expected_.make_durable(expected_.end);
+    require_at_rest(open_log(disk_, read_only(options())));
+  }
+
+  void require_at_rest(const Log& log) const {
+    REQUIRE(audit_files_at_rest(*disk_, log.segments()) == "");
+    REQUIRE(expected_.removed(first_stored(log)).audit_erased(*disk_) == "");
   }
 
   void reopen() {

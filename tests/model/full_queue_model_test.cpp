@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "support/comes_true.hpp"
+#include "support/disk_audit.hpp"
 #include "support/log_tools.hpp"
 #include "support/small_disk.hpp"
 #include "varve/faulty_storage.hpp"
@@ -43,7 +44,8 @@ struct Consumer {
 
 class FullQueueRun {
  public:
-  FullQueueRun(std::uint64_t seed, Coverage& seen) : random_(seed), seen_(seen) {
+  FullQueueRun(std::uint64_t seed, Coverage& seen)
+      : random_(seed), seen_(seen), is_overdrawn_(seed % 2 == 0) {
     options_.environment = std::make_shared<SettableEnvironment>(seed);
     options_.segment_bytes = std::array{small_segment, 4 * small_segment, 64u << 20}.at(seed % 3);
     if (random_.one_in(2)) options_.log_bytes_max = std::uint64_t{small_segment} * 8;
@@ -63,12 +65,14 @@ class FullQueueRun {
     if (choice == 5) disk_->empty();
     if (choice == 6) lurk();
     if (choice >= 7 && choice < 10) stop(consumer);
-    if (choice >= 10 && choice < 15) disk_->fill(left_bytes);
+    if (choice >= 10 && choice < 15) fill();
     if (choice >= 15 && choice < 20) tick();
     if (choice >= 20 && choice < 27) read(consumer, random_.below(30));
     if (choice >= 27 && choice < 35) commit(consumer, random_.one_in(3));
     if (choice >= 35) append();
     REQUIRE(log_->end_offset().value == ids_.size());
+    REQUIRE(audit_files(*disk_, options_) == "");
+    REQUIRE(audit_account(*disk_, *log_) == "");
     const std::vector<NamedPin> stored = log_->readers().value();
     REQUIRE(stored.size() == consumers_.size());
     for (std::size_t i = 0; i < stored.size(); ++i) {
@@ -79,6 +83,13 @@ class FullQueueRun {
 
  private:
   bool has_no_space() const { return disk_->available_bytes() == 0U; }
+
+  void fill() {
+    if (is_overdrawn_)
+      disk_->overdraw(32u << 10, left_bytes);
+    else
+      disk_->fill(left_bytes);
+  }
 
   void tick() {
     const auto ticked = log_->tick();
@@ -230,7 +241,7 @@ class FullQueueRun {
       if (!consumer.outside) stop(consumer);
     REQUIRE(log_->close());
     log_.reset();
-    if (random_.one_in(2)) disk_->fill(left_bytes);
+    if (random_.one_in(2)) fill();
     open_writer();
   }
 
@@ -241,7 +252,7 @@ class FullQueueRun {
     lurkers_.clear();
     log_.reset();
     disk_ = std::make_shared<SmallDisk>(medium_, capacity_);
-    if (random_.one_in(2)) disk_->fill(left_bytes);
+    if (random_.one_in(2)) fill();
     open_writer();
     REQUIRE(log_->end_offset() >= durable);
     shorten_to(log_->end_offset().value);
@@ -249,6 +260,7 @@ class FullQueueRun {
 
   Random random_;
   Coverage& seen_;
+  const bool is_overdrawn_;  // a file that was just deleted cannot be created again
   Options options_ = small_log();
   const std::uint64_t capacity_ = random_.between(128u << 10, 320u << 10);
   std::shared_ptr<FaultyStorage> medium_ = std::make_shared<FaultyStorage>(make_memory_storage());

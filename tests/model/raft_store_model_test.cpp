@@ -65,7 +65,7 @@ class Life {
   explicit Life(std::uint64_t seed) : random_(seed) { recover(); }
 
   void step() {
-    if (random_.one_in(40)) small_->fill();
+    if (random_.one_in(40)) term_ % 2 == 0 ? small_->fill() : small_->overdraw(32u << 10);
     if (random_.one_in(8)) small_->empty();
     const bool breaks = random_.one_in(30);
     if (breaks) disk_->inject({.after = random_.below(25), .half_done = random_.one_in(2)});

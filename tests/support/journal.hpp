@@ -134,6 +134,15 @@ class Journal {
 
   std::uint64_t acknowledged_count() const noexcept { return acked_.size(); }
 
+  // The numbers of the truncated records, and of the acknowledged ones below an offset.
+  std::set<std::uint64_t> removed_numbers(Offset below) const {
+    std::set<std::uint64_t> numbers = truncated_;
+    for (const auto* entries : {&trimmed_, &acked_})
+      for (const auto& [offset, entry] : *entries)
+        if (offset < below.value) numbers.insert(entry.number);
+    return numbers;
+  }
+
   // Reads the whole log and says what is wrong with it; empty if nothing is. What was found is from
   // then on held to be durable: it was recovered.
   std::string check(const Log& log, Survived survived) {
@@ -160,6 +169,7 @@ class Journal {
                "; the log is [" + std::to_string(start) + ", " +
                std::to_string(log.end_offset().value) + ")";
     }
+    trimmed_.insert(acked_.begin(), acked_.lower_bound(start));
     acked_ = std::move(found);
     start_ = start;
     return {};
@@ -264,8 +274,9 @@ class Journal {
   std::uint64_t next_ = 0;
   std::uint64_t start_ = 0;
   std::uint64_t start_asked_ = 0;
-  std::map<std::uint64_t, Entry> acked_;   // by offset
-  std::map<std::uint64_t, Span> batches_;  // by number
+  std::map<std::uint64_t, Entry> acked_;    // by offset
+  std::map<std::uint64_t, Span> batches_;   // by number
+  std::map<std::uint64_t, Entry> trimmed_;  // by offset: what was found below the start
   std::optional<Truncation> truncating_;
   std::set<std::uint64_t> truncated_;  // numbers
 };
