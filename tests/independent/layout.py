@@ -137,6 +137,9 @@ def find_manifest(main: bytes, spare: bytes) -> bytes:
     slots = [b"".join(pages[first::2]) for first in (0, 1)]
     copies = [slot[:int.from_bytes(slot[12:16], "little")] for slot in slots]
     valid = [copy for copy in copies if is_whole(copy) and (not is_pointer or copy[16:32] == main[16:32])]
+    if is_pointer and not valid:
+        retired = [b"VARVEMAN" + copy[8:] for copy in copies if copy[:8] == bytes(8)]
+        valid = [copy for copy in retired if is_whole(copy) and copy[16:32] == main[16:32]]
     require(bool(valid) or not is_pointer, "neither of its slots is valid")
     return max(valid, key=lambda copy: int.from_bytes(copy[32:40], "little"), default=main)
 

@@ -399,6 +399,19 @@ TEST_CASE("salvage: a log that ends before its start is refused, and goes on aft
   check_goes_on(storage, 20);
 }
 
+TEST_CASE("salvage: it keeps a copy of the manifest's damaged slots", "[recovery][salvage]") {
+  const auto written = make_memory_storage();
+  Log log = open_log(written, small_options());
+  REQUIRE(append_text(log, "record"));
+  Files files = copy_files(*written);
+  std::ranges::fill(files.at("MANIFEST.spare"), std::byte{'x'});
+  const auto report = salvage(*memory_with(files));
+  REQUIRE(report);
+  CHECK(std::ranges::any_of(report->copies, [](const std::string& name) {
+    return name.starts_with("MANIFEST.spare.salvaged-");
+  }));
+}
+
 TEST_CASE("salvage: a file that lost its version, too, is damaged, not of another version",
           "[recovery][salvage]") {
   const Files healthy = closed_log();

@@ -151,8 +151,12 @@ class Salvager {
     for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
     found_.manifest.has_values = storage_.stat(values_name).has_value();
-    if (found_.manifest_rebuilt && storage_.stat(manifest_name))
+    if (found_.manifest_rebuilt && storage_.stat(manifest_name)) {
       VARVE_TRY(copy(std::string(manifest_name)));
+      if (ManifestFiles files(storage_); files.read(/*all_slots=*/false) && files.is_pointer() &&
+                                         storage_.stat(manifest_spare_name))
+        VARVE_TRY(copy(std::string(manifest_spare_name)));
+    }
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {
       VARVE_TRY(keep(i));
       const SegmentScan& scan = found_.segments[i].scan;

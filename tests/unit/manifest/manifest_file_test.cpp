@@ -111,6 +111,29 @@ TEST_CASE("manifest file: readers and copies see a whole one at every call", "[m
   }
 }
 
+TEST_CASE("manifest file: a copy across a close or an open has a whole one", "[manifest]") {
+  const auto storage = storage_with(/*clean=*/false);
+  const Files open = copy_files(*storage);
+  REQUIRE(commit(*storage, numbered(3, /*clean=*/true)));
+  Files copied = copy_files(*storage);
+  REQUIRE(commit(*storage, numbered(4, /*clean=*/false)));
+  copied.at("MANIFEST") = (GENERATE(false, true) ? open : copy_files(*storage)).at("MANIFEST");
+  const auto copy = memory_with(copied);
+  CHECK(number_in(*copy) == 2);
+  REQUIRE(commit(*copy, numbered(5, /*clean=*/false)));
+  CHECK(number_in(*copy) == 5);
+}
+
+TEST_CASE("manifest file: one of an unknown version is not settled", "[manifest]") {
+  Files files = copy_files(*storage_with(/*clean=*/false));
+  std::vector<std::byte>& later = files.at("MANIFEST");
+  store_le(later.data() + 8, std::uint32_t{99});
+  store_le(later.data() + later.size() - 8, checksum(Bytes(later).first(later.size() - 8)));
+  const auto storage = memory_with(files);
+  REQUIRE(settle_manifest(*storage));
+  CHECK((copy_files(*storage) == files));
+}
+
 TEST_CASE("manifest file: damage never brings back an older one", "[manifest]") {
   const bool clean = GENERATE(false, true);
   const auto storage = storage_with(/*clean=*/false);

@@ -57,13 +57,16 @@ class ManifestFiles {
     if (!main_ || (is_plain_ && !all_slots)) return {};
     VARVE_TRY_ASSIGN(const auto spare, read_file(manifest_spare_name, spare_file_.get()));
     spare_bytes_ = spare ? spare->size() : 0;
-    for (std::size_t slot = 0; spare && slot < slots_.size(); ++slot) {
-      Content& copy = slots_[slot] = read_manifest_slot(*spare, slot);
-      if (is_pointer_ && !copy.empty() && !std::ranges::equal(log_id_of(copy), log_id_of(*main_)))
-        copy.clear();
+    if (spare) take_slots(*spare, /*retired=*/false);
+    if (spare && is_pointer_ &&
+        newest().empty()) {  // the files were copied across a close or an open
+      take_slots(*spare, /*retired=*/true);
+      if (slots_[0] == slots_[1]) slots_[1].clear();  // it is not settled
     }
     return {};
   }
+
+  bool is_pointer() const noexcept { return is_pointer_; }
 
   // The log's manifest. Empty if it is missing or damaged.
   Bytes newest() const noexcept {
@@ -72,7 +75,7 @@ class ManifestFiles {
     return slots_[generation_of(slots_[1]) > generation_of(slots_[0]) ? 1 : 0];
   }
 
-  // Whether newest() has its proof of a sync: the mirror, or for MANIFEST, slots that are erased.
+  // Whether newest() has its proof of a sync: the mirror, or for MANIFEST, retired slots.
   bool is_settled() const noexcept {
     if (is_plain_) return slots_[0].empty() && slots_[1].empty();
     return is_pointer_ && !slots_[0].empty() && slots_[0] == slots_[1];
@@ -133,7 +136,7 @@ class ManifestFiles {
     VARVE_TRY(keep_failure([&] { return in_doubt(storage_.sync_names()); }));
     (void)guarded([&] {
       spare_bytes_ = storage_.stat(manifest_spare_name).value_or(FileStatus()).size;
-      if (spare_bytes_ != 0 && open()) (void)erase_slots();
+      if (spare_bytes_ != 0 && open()) (void)retire_slots();
     });
     return {};
   }
@@ -143,6 +146,14 @@ class ManifestFiles {
 
   static bool is_clean(Bytes manifest) noexcept {
     return (load_le<std::uint32_t>(manifest.data() + 56) & flag_clean) != 0;
+  }
+
+  void take_slots(Bytes spare, bool retired) {
+    for (std::size_t slot = 0; slot < slots_.size(); ++slot) {
+      Content& copy = slots_[slot] = read_manifest_slot(spare, slot, retired);
+      if (is_pointer_ && !copy.empty() && !std::ranges::equal(log_id_of(copy), log_id_of(*main_)))
+        copy.clear();
+    }
   }
 
   // An error is no longer transient once the disk may have the new manifest.
@@ -253,7 +264,7 @@ class ManifestFiles {
       VARVE_TRY(main_file_->allocate(manifest.size()));
     VARVE_TRY(write_main(manifest));
     // Damage to MANIFEST must not bring back a slot, which an earlier release would let grow stale.
-    return prove([&] { return erase_slots(); });
+    return prove([&] { return retire_slots(); });
   }
 
   Result<void> write_main(Bytes content) {
@@ -271,8 +282,8 @@ class ManifestFiles {
     return {};
   }
 
-  Result<void> erase_slots() {
-    constexpr std::array<std::byte, manifest_fixed_bytes> zeros{};
+  Result<void> retire_slots() {
+    constexpr std::array<std::byte, sizeof manifest_magic> zeros{};
     for (const std::uint64_t slot : {0u, 1u})
       if (slot_capacity(slot, spare_bytes_) != 0) VARVE_TRY(write_slot(slot, zeros));
     return {};
@@ -315,11 +326,14 @@ inline Result<std::optional<Manifest>> load_manifest(StorageBackend& storage) {
 }
 
 // Makes the manifest that load_manifest() returns durable, but for its name. Call it with the log's
-// lock, before acting on that manifest. Damage is left for others to report.
+// lock, before acting on that manifest. Others report damage or an unknown version.
 inline Result<void> settle_manifest(StorageBackend& storage) {
   ManifestFiles files(storage);
   const auto read = files.read(/*all_slots=*/true);
   if (!read) return read.error() == Errc::corrupt ? Result<void>() : read;
+  if (const auto found = files.decode();
+      !found.has_value() && found.error() == Errc::unsupported_format)
+    return {};
   return files.settle();
 }
 

@@ -46,8 +46,10 @@ inline std::uint64_t generation_of(Bytes whole) noexcept {
 
 inline Bytes log_id_of(Bytes whole) noexcept { return whole.subspan(16, 16); }
 
-// Empty if the slot is erased, torn or damaged.
-inline std::vector<std::byte> read_manifest_slot(Bytes spare, std::uint64_t slot) {
+// Empty if the slot is torn or damaged. A retired slot has zeros in place of its magic, and is
+// returned only with `retired`.
+inline std::vector<std::byte> read_manifest_slot(Bytes spare, std::uint64_t slot,
+                                                 bool retired = false) {
   const std::uint64_t capacity = slot_capacity(slot, spare.size());
   if (capacity == 0) return {};
   const auto size = load_le<std::uint32_t>(spare.data() + slot_position(slot, 12).value);
@@ -55,6 +57,8 @@ inline std::vector<std::byte> read_manifest_slot(Bytes spare, std::uint64_t slot
   for (std::size_t at = 0; at < copy.size(); at += slot_page_bytes)
     std::copy_n(spare.data() + slot_position(slot, at).value,
                 std::min<std::size_t>(slot_page_bytes, copy.size() - at), copy.data() + at);
+  if (retired && copy.size() >= manifest_fixed_bytes && load_le<std::uint64_t>(copy.data()) == 0)
+    store_le<std::uint64_t>(copy.data(), manifest_magic);
   if (!is_whole_manifest(copy)) copy.clear();
   return copy;
 }
