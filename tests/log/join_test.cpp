@@ -34,17 +34,27 @@ TEST_CASE("join: a rewritten segment may overlap the next snapshot", "[snapshot]
 
 TEST_CASE("join: a batch without its first records does not replace the whole one", "[snapshot]") {
   Log log = Log::open(make_memory_storage()).value();
-  const std::vector<Record> batch(10, Record{.value = bytes("value")});
+  const std::string value(5000, 'v');
+  const std::vector<Record> batch(10, Record{.value = bytes(value)});  // one frame
   log.append(batch).value();
   const std::vector<std::shared_ptr<StorageBackend>> parts{make_memory_storage(),
                                                            make_memory_storage(), nullptr};
   log.snapshot(*parts[0]).value();
+  if (GENERATE(false, true)) log.append(batch).value();
   log.truncate_prefix({4}).value();
   log.snapshot(*parts[1]).value();
   std::size_t next = 0;
-  const auto joined = join_snapshots([&] { return parts.at(next++); }, *make_memory_storage());
-  REQUIRE_FALSE(joined);
-  CHECK(joined.error() == Errc::invalid_argument);
+  const auto to = make_memory_storage();
+  join_snapshots([&] { return parts.at(next++); }, *to).value();
+  CHECK(verify(*to).value().intact());
+  const Log joined = Log::open(to).value();
+  Offset expected{0};
+  Reader reader = joined.reader({0});
+  for (const RecordView& record : reader) {
+    CHECK(record.offset == expected);
+    expected = expected + 1;
+  }
+  CHECK(expected == log.end_offset());
 }
 
 }  // namespace varve::test

@@ -6,6 +6,8 @@
 #include <string>
 
 #include "admin/snapshot.hpp"
+#include "maintenance/segment_prefix.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -53,11 +55,16 @@ class Joiner {
                        ": the snapshot has a checkpoint, which a join would lose; "
                        "restore it, or take it with SnapshotOptions::offsets");
     if (part->segments.empty()) return {};
+    const SegmentMeta& first = part->segments.front();
+    std::uint64_t seam = first.base_offset;
+    // See replay_start().
+    const bool keeps_epochs =
+        joined_.segments.empty() && first.base_sequence == 0 && seam == part->start_offset;
     if (joined_.segments.empty()) {
       joined_.log = part->log;
       joined_.start_offset = part->start_offset;
     } else {
-      VARVE_TRY(make_way(*part, from));
+      VARVE_TRY_ASSIGN(seam, make_way(*part, from));
     }
     joined_.generation = std::max(joined_.generation, part->generation);
     joined_.next_segment_id = std::max(joined_.next_segment_id, part->next_segment_id);
@@ -67,56 +74,65 @@ class Joiner {
     next_epoch_ = std::max(next_epoch_, part->epoch());
     for (const EpochStart& epoch : part->epochs) {
       if (epoch.offset < part->next_offset && epoch.epoch > joined_.epoch())
-        joined_.begin_epoch(epoch.epoch, std::max(epoch.offset, part->start_offset));
+        joined_.begin_epoch(
+            epoch.epoch, keeps_epochs ? epoch.offset : std::max(epoch.offset, part->start_offset));
     }
-    for (const SegmentMeta& meta : part->segments) VARVE_TRY(copy(from, part->log, meta));
+    for (const SegmentMeta& meta : part->segments) {
+      if (meta.base_offset >= seam)
+        VARVE_TRY(copy(from, part->log, meta));
+      else if (meta.end_offset > seam)
+        VARVE_TRY(copy_rest(from, part->log, meta, seam));
+    }
+    joined_.end_after_last();
     return {};
   }
 
-  // Whether its first batch has lost the records below the start, and not by compaction. That batch
-  // would take the place of the one that has them.
-  static Result<bool> begins_in_erased_batch(const Manifest& part, StorageBackend& from) {
-    const SegmentMeta& meta = part.segments.front();
-    if (!meta.is_compacted() || meta.base_offset >= part.start_offset || part.has_prefix() ||
-        std::max(part.cleaned_offset, part.compared_offset) > meta.base_offset)
-      return false;
-    VARVE_TRY_ASSIGN(const auto file, map_listed(from, meta, part.log));
-    MappedSource source = file->source({meta.end_position});
-    VARVE_TRY_ASSIGN(const Frame first,
-                     FrameReader(source, file->header.salt).read({segment_header_bytes}));
-    return first.good() && first.count != 0 &&
-           first.end_offset() == part.start_offset + first.count;
-  }
-
   // Compaction may have merged the segments of earlier snapshots into the first one of `part`, and
-  // replicas begin their segments at different offsets.
-  Result<void> make_way(const Manifest& part, StorageBackend& from) {
-    const std::uint64_t base = part.segments.front().base_offset;
+  // replicas begin their segments at different offsets. Returns from where `part` is needed.
+  Result<std::uint64_t> make_way(const Manifest& part, StorageBackend& from) {
+    const SegmentMeta& first = part.segments.front();
+    const std::uint64_t base = first.base_offset;
     const Error misfit(Errc::invalid_argument,
                        from.describe() + ": its first segment begins at offset " +
                            std::to_string(base) + ", but the snapshot before it ends at " +
                            std::to_string(joined_.next_offset));
     if (part.start_offset > joined_.next_offset || part.next_offset < joined_.next_offset)
       return misfit;
-    VARVE_TRY_ASSIGN(const bool lacks_records, begins_in_erased_batch(part, from));
-    if (lacks_records)
-      return Error(Errc::invalid_argument,
-                   from.describe() + ": the log was truncated inside a batch, at offset " +
-                       std::to_string(part.start_offset) +
-                       "; take this snapshot with SnapshotOptions::offsets from a later segment");
     while (!joined_.segments.empty() && joined_.segments.back().base_offset >= base) {
       VARVE_TRY(to_.remove(joined_.segments.back().name()));
       (void)to_.remove(index_name({joined_.segments.back().base_offset}));
       joined_.segments.pop_back();
     }
-    if (joined_.segments.empty() || joined_.segments.back().end_offset == base) return {};
-    VARVE_TRY_ASSIGN(const bool cut, shorten(joined_.segments.back(), base));
-    return cut ? Result<void>() : misfit;
+    if (joined_.segments.empty() || joined_.segments.back().end_offset == base) return base;
+    VARVE_TRY_ASSIGN(bool fits, shorten(joined_.segments.back(), base));
+    if (fits) return base;
+    if (!first.is_compacted()) return misfit;
+    // Its first batch may have lost the records below its start. The whole one stays instead.
+    VARVE_TRY_ASSIGN(const auto file, map_listed(from, first, part.log));
+    MappedSource source = file->source({first.end_position});
+    VARVE_TRY_ASSIGN(const Frame frame,
+                     FrameReader(source, file->header.salt).read({segment_header_bytes}));
+    if (frame.good() && frame.end_offset() > base) {
+      VARVE_TRY_ASSIGN(fits, shorten(joined_.segments.back(), frame.end_offset()));
+    }
+    if (fits) return frame.end_offset();
+    return advised(misfit, "; join snapshots that meet at the end of a segment");
+  }
+
+  // Copies the batches from `seam` on.
+  Result<void> copy_rest(StorageBackend& from, LogId log, const SegmentMeta& meta,
+                         std::uint64_t seam) {
+    VARVE_TRY_ASSIGN(auto made, copy_without_head(from, log, {}, meta, seam, to_, joined_.log));
+    if (!made) return damage_error(meta.name(), "the first frame is damaged");
+    VARVE_TRY(to_.rename(compact_name({made->meta.base_offset}), made->meta.name()));
+    made->meta.base_position = joined_.segments.back().next_position();
+    joined_.segments.push_back(made->meta);
+    return {};
   }
 
   // Makes a copied segment end at `end`. Returns false unless a batch ends there.
   Result<bool> shorten(SegmentMeta& meta, std::uint64_t end) {
-    if (meta.end_offset < end) return false;
+    if (meta.end_offset <= end) return meta.end_offset == end;
     {
       VARVE_TRY_ASSIGN(const auto file, map_listed(to_, meta, joined_.log));
       MappedSource source = file->source({meta.end_position});
@@ -161,7 +177,6 @@ class Joiner {
     VARVE_TRY(target->sync());
     if (!joined_.segments.empty()) meta.base_position = joined_.segments.back().next_position();
     joined_.segments.push_back(meta);
-    joined_.end_after_last();
     return {};
   }
 

@@ -10,7 +10,8 @@ Result<void> leave_out_head(StorageBackend& copy, Manifest& manifest, const Opti
   SegmentMeta& first = manifest.segments.front();
   const std::uint64_t start = manifest.start_offset;
   if (first.base_offset >= start || first.end_offset <= start) return {};
-  const auto made = copy_without_head(copy, manifest.log, log_options, first, start);
+  const auto made =
+      copy_without_head(copy, manifest.log, log_options, first, start, copy, manifest.log);
   // The verification reports damage, if it is wanted.
   if (!made.has_value() && made.error() != Errc::corrupt) return made.error();
   if (!made.has_value() || !*made) return {};

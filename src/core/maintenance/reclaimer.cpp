@@ -226,7 +226,8 @@ Result<void> Reclaimer::rewrite_head() {
       limit(Deletion::compaction, with_replication_holds({}, core_)).offset < first.end_offset)
     return {};
   VARVE_TRY(free_scratch_name(versions_, first));
-  auto made = copy_without_head(*core_.storage, core_.log, core_.options, first, start);
+  auto made = copy_without_head(*core_.storage, core_.log, core_.options, first, start,
+                                *core_.storage, core_.log);
   const MutexLock lock(versions_.locks.change);
   if (!made.has_value())  // retention may have been faster
     return core_.current.list()->find(first.base_offset) == first ? made.error() : Result<void>();

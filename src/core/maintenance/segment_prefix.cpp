@@ -94,6 +94,9 @@ class RangeCopier {
     return Error(std::make_error_code(std::errc::io_error), from_.name + ": cannot be read");
   }
 
+  // That of the frame that has lost its first records, if any.
+  std::optional<std::uint64_t> cut_sequence() const noexcept { return cut_sequence_; }
+
  private:
   Error damaged(const Frame& frame) const {
     return damage_error(from_.name, "the frame at position " +
@@ -127,8 +130,8 @@ class RangeCopier {
                      native_body(frame, from_.name, options_.codecs, unpacked));
     const auto records = FrameRecords::parse(frame, native);
     if (!records) return damaged(frame);
-    const auto span = static_cast<std::uint32_t>(std::min(frame.end_offset(), end_offset_) -
-                                                 frame.header.base_offset);
+    const std::uint64_t base = std::max(frame.header.base_offset, begin_offset_);
+    const auto span = static_cast<std::uint32_t>(std::min(frame.end_offset(), end_offset_) - base);
     JudgedFrame judged;
     judged.changed = true;
     judged.sequences = std::min<std::uint64_t>(records->sequences(), span);
@@ -147,11 +150,16 @@ class RangeCopier {
       if (record.key && !record.value) ++judged.tombstones;
     }
     Frame shortened = stored;
+    if (base != frame.header.base_offset) {
+      shortened.header.base_offset = base;
+      shortened.header.sequence += records->sequences() - judged.sequences;
+      cut_sequence_ = shortened.header.sequence;
+    }
     (frame.header.is_compacted() ? shortened.header.sync_lag : shortened.count) = span;
     FrameMerger merger(to_, options_.codecs, options_.compression, options_.cipher.get());
     VARVE_TRY(merger.add(shortened, frame, judged));
     VARVE_TRY(merger.flush());
-    return frame.header.sequence + judged.sequences;
+    return shortened.header.sequence + judged.sequences;
   }
 
   const Options& options_;
@@ -159,6 +167,7 @@ class RangeCopier {
   SegmentOutput& to_;
   const std::uint64_t end_offset_;
   const std::uint64_t begin_offset_;
+  std::optional<std::uint64_t> cut_sequence_;
 };
 
 // Ends the segment before the frame with the last record below `end_offset`. The copy of that frame
@@ -267,37 +276,37 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
 
 Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
                                                    const Options& options,
-                                                   const SegmentMeta& segment,
-                                                   std::uint64_t start) {
+                                                   const SegmentMeta& segment, std::uint64_t start,
+                                                   StorageBackend& to, LogId to_log) {
   VARVE_TRY_ASSIGN(const Segment from,
                    Segment::open(storage, segment, log, options.index_interval_bytes));
   const SegmentFrames frames = from.frames();
   VARVE_TRY_ASSIGN(const Frame first, first_kept(from, frames.reader(), start));
-  if (first.header.base_offset == segment.base_offset && !can_cut(options, first, start))
-    return std::optional<Rewritten>();
+  const std::uint64_t base = can_cut(options, first, start) ? start : first.header.base_offset;
+  if (base == segment.base_offset) return std::optional<Rewritten>();
 
-  const SegmentHeader header = compacted_header(log, options, from.file()->header.created_ms);
+  const SegmentHeader header = compacted_header(to_log, options, from.file()->header.created_ms);
   Rewritten made{segment, {segment}, std::make_unique<GrowingIndex>(options.index_interval_bytes)};
   SegmentMeta& meta = made.meta;
   meta.id = header.id;
-  meta.base_offset = first.header.base_offset;
-  meta.base_sequence = first.header.sequence;
+  meta.base_offset = base;
   meta.replaced = Replaced{segment.next_position() - segment.base_position, segment.named_id(),
                            segment.named_end()};
   const std::string name = compact_name({meta.base_offset});
-  VARVE_TRY_ASSIGN(const auto file, storage.open(name, OpenMode::create));
+  VARVE_TRY_ASSIGN(const auto file, to.open(name, OpenMode::create));
   SegmentOutput output(*file, header, made.index.get());
-  const SegmentWalk walk(frames.reader(), {first.position, meta.base_offset, meta.base_sequence});
+  const SegmentWalk walk(frames.reader(),
+                         {first.position, first.header.base_offset, first.header.sequence});
+  RangeCopier copier(options, *from.file(), output, segment.end_offset, base);
   auto copied = file->allocate(from.end() - first.position);  // a full disk says so before it fills
-  if (copied)
-    copied = RangeCopier(options, *from.file(), output, segment.end_offset, start)
-                 .copy_rest(walk, from.end());
+  if (copied) copied = copier.copy_rest(walk, from.end());
   if (copied) copied = file->resize(output.position().value);
   if (copied) copied = output.finish();
   if (!copied) {
-    (void)storage.remove(name);
+    (void)to.remove(name);
     return copied.error();
   }
+  meta.base_sequence = copier.cut_sequence().value_or(first.header.sequence);
   meta.end_position = static_cast<std::uint32_t>(output.position().value);
   meta.newest_ms = output.newest_ms();
   return std::optional(std::move(made));

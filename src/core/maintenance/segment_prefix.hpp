@@ -37,11 +37,12 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
                                           std::uint64_t end_offset, std::int64_t append_time_ms);
 
 // Durably writes the sealed `segment` without its records below `start`, which is inside it, to
-// `<base>.compact`. The copy begins with the frame that holds `start`. That frame stays whole if it
+// `<base>.compact` in `to`. The copy begins at `start`, or with the whole frame that holds it if that
 // came from Log::submit, or if `options` lack its codec or key. Nullopt: nothing can be left out.
 Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
                                                    const Options& options,
-                                                   const SegmentMeta& segment, std::uint64_t start);
+                                                   const SegmentMeta& segment, std::uint64_t start,
+                                                   StorageBackend& to, LogId to_log);
 
 // Once the manifest lists the segment: writes its index, and tells DiskSpace of its tail.
 void finish_shortened(LogCore& core, const Rewritten& shortened);
