@@ -59,13 +59,15 @@ TEST_CASE("truncate_suffix: a read-only log goes on after the rest is freed", "[
   LargeSegment large;
   const Log tailer = open_log(large.storage, {.access = Access::read_only});
   REQUIRE(large.log.truncate_suffix({1500}));
-  REQUIRE(append_text(large.log, "next", {}));
+  if (GENERATE(false, true))
+    REQUIRE(large.log.truncate_suffix(large.log.segments().front().offsets.end));
+  const Offset next = append_text(large.log, "next", {}).value();
   REQUIRE(large.log.close());
   REQUIRE(comes_true([&] {
     (void)tailer.wait(tailer.end_offset(), std::chrono::milliseconds(1));
-    return tailer.end_offset() == Offset{1501};
+    return tailer.end_offset() == next + 1;
   }));
-  CHECK(read_values(tailer, {1500}) == std::vector<std::string>{"next"});
+  CHECK(read_values(tailer, next) == std::vector<std::string>{"next"});
 }
 
 TEST_CASE("truncate_suffix: a later segment with the file's name is not cut", "[log][truncate]") {

@@ -510,8 +510,10 @@ bool Follower::was_replaced(const Manifest& manifest, bool file_gone) const {
   const auto is_followed = [&](const SegmentMeta& meta) { return meta.id == meta_.id; };
   const auto listed = std::ranges::find_if(manifest.segments, is_followed);
   if (listed == manifest.segments.end()) return meta_.id >= manifest.next_segment_id;
-  // A suffix truncation copies the last frame that stays, and later replaces the file before it.
-  return listed + 1 == manifest.segments.end() || !listed[1].is_compacted();
+  // A suffix truncation seals the segment, and later replaces its file. It takes one epoch and one
+  // manifest, whereas the first writer of a backup skips many epochs.
+  return !listed->sealed || manifest.is_copy || manifest.epoch() <= epoch_ ||
+         manifest.generation < generation_ + (manifest.epoch() - epoch_);
 }
 
 // Looks whether the manifest has changed, and if so takes the log's structure from it anew.
