@@ -310,9 +310,9 @@ class VARVE_EXPORT Log {
   //
   // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),
   // Errc::invalid_argument (a replica that is read-only, or whose replicator does not support
-  // compaction), EBUSY (the replica is being replaced by a copy), Errc::unsupported_format (it needs
-  // a codec that is not among Options::codecs), or the system's own. Segments that are damaged are
-  // left alone.
+  // compaction), EBUSY (the replica is being replaced by a copy, or it waited for a snapshot while a
+  // change waited for it), Errc::unsupported_format (it needs a codec that is not among
+  // Options::codecs), or the system's own. Segments that are damaged are left alone.
   Result<CompactionReport> compact(const CompactOptions& options = {});
 
   // Protects the records from `from` on against Options::retention for as long as the Pin lives.

@@ -317,7 +317,8 @@ struct Options {
   // Keeps the disk space for a checkpoint that is up to this many bytes larger than the current one,
   // so that Log::checkpoint succeeds on a full disk. While the disk has no room for that, appends fail
   // with Errc::no_space. Zero: a log that has a checkpoint, or is passed to checkpoint_due(), keeps
-  // the space for one that is a quarter or 1 MiB larger, as far as the disk has it.
+  // the space for one that is larger by a quarter, 1 MiB or the records that checkpoint_due() has seen
+  // since, whichever is most, but by at most a sixteenth of the free space.
   std::uint64_t checkpoint_reserve_bytes = 0;
 
   // Makes the log a buffer of the newest records. At `log_bytes_max`, which the writer must set, it

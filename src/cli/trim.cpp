@@ -139,14 +139,16 @@ Exit run(const TrimCommand& command) {
     if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
   Trimmed trimmed = expected(*log, *start);
   announce_trim(command, trimmed.offsets, log->end_offset());
+  Result<void> done;
   if (!command.dry_run) {
-    const auto done = log->truncate_prefix(*start);
-    if (!done) return fail(done.error());
-    if (const auto closed = log->close(); !closed) return fail(closed.error());
+    done = log->truncate_prefix(*start);
+    if (!done && log->start_offset() < *start) return fail(done.error());
+    if (done) done = log->close();
   }
   Output output;
-  print(trimmed, command, output);
-  return output.finish(Exit::ok);
+  print(trimmed, command, output);  // also if the records are removed, but not erased
+  const auto printed = output.finish(Exit::ok);
+  return done ? printed : fail(done.error());
 }
 
 }  // namespace varve::cli

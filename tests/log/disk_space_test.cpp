@@ -1,4 +1,6 @@
 // DiskSpace: removed records in a segment that stays, reserves, and room that is made ahead.
+#include <future>
+
 #include "support/comes_true.hpp"
 #include "support/lone_replica.hpp"
 #include "support/reusing_log.hpp"
@@ -56,9 +58,29 @@ TEST_CASE("disk space: without reuse, a trim erases its records before it return
   SECTION("a checkpoint") { REQUIRE(log.checkpoint(start, bytes("state"))); }
   check_holds_only(storage, {start, {500}});
   CHECK_FALSE(has(log, SpaceState::head));
+  for (const SegmentInfo& one : log.segments()) CHECK(one.file >= detail::segment_name(start));
   CHECK(replay_start(log) == Offset{0});  // so that a replay from the beginning fails
   append_batch(log, 5);
   check_holds_only(storage, {start, {505}});
+}
+
+TEST_CASE("disk space: a change does not wait for a pass that waits for a snapshot", "[space]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, manual(false));
+  for (int i = 0; i < 10; ++i) REQUIRE(log.append({.key = bytes("key"), .value = bytes("value")}));
+  REQUIRE(log.roll());
+  std::future<void> pass;
+  const auto progress = [&](std::uint64_t, std::uint64_t) {
+    if (pass.valid()) return;
+    pass = std::async(std::launch::async, [&] { (void)log.compact(); });
+    CHECK(comes_true([&] {
+      return storage->stat("00000000000000000000.compact").has_value() ||
+             pass.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+    }));
+    CHECK(log.checkpoint({0}, bytes("state")));
+  };
+  CHECK(log.snapshot(*make_memory_storage(), {.progress = progress}));
+  CHECK(pass.valid());
 }
 
 TEST_CASE("disk space: a trim erases damaged records too", "[space]") {
@@ -250,6 +272,22 @@ TEST_CASE("disk space: a default write-ahead log stores checkpoints on a full di
   }
   CHECK(log.start_offset() == log.end_offset());
   CHECK(text(copy_files(*disk).at("CHECKPOINT.spare")).find("sss") == std::string_view::npos);
+}
+
+TEST_CASE("disk space: a first checkpoint as large as the records fits a full disk", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 64U << 20U);
+  Log log = open_log(disk, manual());
+  std::string state;
+  for (const std::string value(100'000, 'x'); state.size() < 2'000'000; state += value) {
+    REQUIRE_FALSE(checkpoint_due(log));
+    REQUIRE(append_text(log, value));
+  }
+  disk->fill();
+  REQUIRE(log.checkpoint(log.end_offset(), bytes(state)));
+  disk->fill();
+  const std::string larger(16'000'000, 's');
+  CHECK(fails_with(log.checkpoint(log.end_offset(), bytes(larger)), Errc::no_space,
+                   {"checkpoint_reserve_bytes"}));
 }
 
 TEST_CASE("disk space: a reserve that was made on a full disk grows again", "[space]") {

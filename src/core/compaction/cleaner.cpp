@@ -366,12 +366,13 @@ void Cleaner::discard_rewritten(const SegmentMeta& first) {
 
 // Waits until no snapshot shares files that are to be replaced. That may take hours. Who closes the
 // log must not wait for it, nor, unless the host asked for this pass, the thread that compacts the
-// other logs, too: it comes again later, and the lock is not taken.
+// other logs, too: it comes again later, and the lock is not taken. Nor must a change that waits for
+// this pass, because the snapshot's progress function may have asked for it.
 bool Cleaner::lock_files(bool asked_for) {
   constexpr int looks_unasked = 100;
   for (int looks = 0; !versions_.locks.backup.try_lock(); ++looks) {
     if (core_.closed.load() || core_.compaction_suspended.load()) return false;
-    if (!asked_for && looks == looks_unasked) return false;
+    if (looks >= looks_unasked && (!asked_for || core_.compactions_waiting != 0)) return false;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   return true;

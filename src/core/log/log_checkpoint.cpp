@@ -87,10 +87,14 @@ Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, c
                           &core->closed);
   output.keep();
   if (space.is_lent()) output.overwrite_file();
-  const Result<void> saved = write_state(output, cipher, save);
+  Result<void> saved = write_state(output, cipher, save);
   space.end_loan();
+  if (saved) saved = output.finish();
+  if (!saved && saved.error() == Errc::no_space)
+    return advised(without_advice(saved.error()),
+                   "; free disk space for this checkpoint, and keep more for later ones with "
+                   "Options::checkpoint_reserve_bytes");
   if (!saved) return saved.error();
-  VARVE_TRY(output.finish());
   CheckpointMeta meta = output.meta();
   meta.trim_offset = like.trim_offset;
 

@@ -73,6 +73,7 @@ bool is_checkpoint_due(const Log& log, std::uint64_t bytes_min) {
   const auto position = position_of(log, from);
   if (!position) return false;  // another checkpoint has just been stored
   const std::uint64_t bytes = end.next_position - std::min(end.next_position, *position);
+  core.space.expect_checkpoints(bytes);
   if (bytes >= std::max(bytes_min, checkpoint ? checkpoint->bytes : 0)) return true;
   if (bytes < freed_bytes_min) return false;
   const auto available = core.storage->available_bytes();
@@ -113,6 +114,10 @@ Offset replay_start(const Log& log) noexcept {
   const auto begins_at = [&](std::uint64_t offset, std::uint64_t sequence) {
     return Offset{!facts.replicated && sequence == 0 && offset == facts.start_offset ? offset : 0};
   };
+  // A frame that has lost its first records keeps its sequence, but its epoch has begun earlier.
+  if (!list.sealed.empty() && list.sealed.front().is_compacted() && !facts.epochs.empty() &&
+      facts.epochs.front().offset < facts.start_offset)
+    return {0};
   if (!list.sealed.empty())
     return begins_at(list.sealed.front().base_offset, list.sealed.front().base_sequence);
   if (list.active)

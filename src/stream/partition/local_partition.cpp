@@ -177,7 +177,10 @@ void LocalPartition::delete_below(std::int64_t offset, std::int64_t start,
       log.pin(deletion_pin, as_offset(offset), {.expire_after = Millis(1)})) {
     state().hide_below(offset);
   } else if (auto truncated = log.truncate_prefix(as_offset(offset)); !truncated) {
-    return done({note_failure(truncated.error())});
+    // The start may have moved, and only the erasure have failed, which the log tries again.
+    const std::int64_t reached = view().start;
+    state().wake_watchers();
+    return done({note_failure(truncated.error()), reached > start ? reached : -1});
   }
   state().wake_watchers();
   done({{}, view().start});

@@ -102,8 +102,9 @@ class DiskSpace {
   Result<void> keep_reserve();
   // The same before a new segment. It also enlarges a reserve that was made on a short disk.
   Result<void> renew_reserve();
-  // The log needs a reserve even before its first checkpoint.
-  void expect_checkpoints();
+  // The log needs a reserve even before its first checkpoint, and its state may have grown by the
+  // `record_bytes` since the last one.
+  void expect_checkpoints(std::uint64_t record_bytes = 0);
   // Renames the reserve to `name`, and returns whether there was one. If so, end_loan() must follow
   // before any of its space is freed.
   bool lend_reserve(const std::string& name);
@@ -184,7 +185,7 @@ class DiskSpace {
   std::mutex reserve_mutex_;
   std::atomic<bool> has_reserve_{false};  // all that is needed, which may be none
   std::atomic<bool> is_reserve_short_{false};
-  std::atomic<bool> expects_checkpoints_{false};
+  std::atomic<std::uint64_t> expected_growth_{0};  // zero: no checkpoint is expected
   bool is_lent_ = false;
   bool is_retired_ = false;
 };

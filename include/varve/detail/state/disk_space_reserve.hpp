@@ -22,9 +22,12 @@ inline Result<void> DiskSpace::renew_reserve() {
   return keep_reserve();
 }
 
-inline void DiskSpace::expect_checkpoints() {
-  if (expects_checkpoints_.exchange(true)) return;
+inline void DiskSpace::expect_checkpoints(std::uint64_t record_bytes) {
+  // In steps, and at least half a step ahead.
+  const std::uint64_t steps = (record_bytes + small_file_bytes / 2) / small_file_bytes + 1;
+  if (expected_growth_ >= steps * small_file_bytes) return;
   const std::lock_guard lock(reserve_mutex_);
+  expected_growth_ = steps * small_file_bytes;
   if (!is_lent_) (void)grow_reserve();
 }
 
@@ -44,8 +47,9 @@ inline void DiskSpace::release_checkpoint(const std::optional<CheckpointMeta>& o
   const auto current = current_.facts()->checkpoint;
   if (old && current && old->id == current->id) return;
   const std::lock_guard lock(reserve_mutex_);
+  if (expected_growth_ != 0) expected_growth_ = small_file_bytes;
   const bool renews = !is_lent_ && !is_retired_;
-  if (renews && !current && options_.checkpoint_reserve_bytes == 0 && !expects_checkpoints_)
+  if (renews && !current && options_.checkpoint_reserve_bytes == 0 && expected_growth_ == 0)
     (void)storage_.remove(checkpoint_spare_name);
   if (old && (!renews || grow_reserve() || !recycle_checkpoint(storage_, old->name())))
     (void)storage_.remove(old->name());  // if that fails, opening does it
@@ -63,7 +67,7 @@ inline Result<void> DiskSpace::grow_reserve() {
   if (is_lent_) return Error(Errc::no_space, "the disk is full");
   const auto current = current_.facts()->checkpoint;
   const std::uint64_t asked = std::min(options_.checkpoint_reserve_bytes, position_max);
-  has_reserve_ = is_retired_ || (!current && asked == 0 && !expects_checkpoints_);
+  has_reserve_ = is_retired_ || (!current && asked == 0 && expected_growth_ == 0);
   if (has_reserve_) return {};
   const auto reserve = [&](std::uint64_t state) {
     // The headers of the blocks and encryption add less than 1/256.
@@ -72,9 +76,9 @@ inline Result<void> DiskSpace::grow_reserve() {
   };
   const std::uint64_t state = current ? current->bytes : 0;
   VARVE_TRY(reserve(state));
-  // By default the state may grow by a quarter, as far as the disk can spare that.
+  // By default the state may grow by a quarter or like the log, as far as the disk can spare that.
   const std::uint64_t spared = storage_.available_bytes().value_or(0) / 16;
-  const std::uint64_t growth = std::max(state / 4, small_file_bytes);
+  const std::uint64_t growth = std::max({state / 4, small_file_bytes, expected_growth_.load()});
   auto grown = reserve(state + (asked != 0 ? asked : std::min(growth, spared)));
   is_reserve_short_ = asked == 0 && (!grown || spared < growth);
   has_reserve_ = grown || asked == 0;
