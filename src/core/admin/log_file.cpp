@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/store/filename.hpp"
 

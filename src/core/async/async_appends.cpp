@@ -3,8 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "varve/detail/base/try.hpp"
-
 namespace varve::inline v0::detail {
 
 AsyncAppends::AsyncAppends(LogImpl& log)

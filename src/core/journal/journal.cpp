@@ -9,7 +9,6 @@
 
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/error_facts.hpp"
-#include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/journal/journal_member.hpp"

@@ -9,7 +9,6 @@
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/state/segment_times.hpp"
-#include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
 

@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "append/appender.hpp"
-#include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/replicator.hpp"

@@ -14,7 +14,6 @@
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
-#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
 #include "varve/detail/store/spare_file.hpp"

@@ -18,7 +18,6 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/deadline.hpp"
-#include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/current_version.hpp"
 #include "varve/detail/state/tasks.hpp"
