@@ -226,7 +226,8 @@ class VARVE_EXPORT Log {
   // disk is full. Their space may be freed later; see Options::reuse_segments. Pins do not hold it
   // back. Removes no records if `new_start` is not above start_offset().
   // Errors: Errc::offset_out_of_range if it is above end_offset(),
-  // Errc::invalid_argument if it is above the checkpoint.
+  // Errc::invalid_argument if it is above the checkpoint. With Options::reuse_segments off, an error
+  // may also say that the records are removed but not yet erased; call it again then.
   //
   // In a replicated log this affects only this replica's copy. Records that replication still needs
   // are removed later in the background, also after a restart; varve::raft needs them for about ten
@@ -309,9 +310,9 @@ class VARVE_EXPORT Log {
   //
   // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),
   // Errc::invalid_argument (a replica that is read-only, or whose replicator does not support
-  // compaction), EBUSY (the replica is being replaced by a copy), Errc::unsupported_format (it needs
-  // a codec that is not among Options::codecs), or the system's own. Segments that are damaged are
-  // left alone.
+  // compaction), EBUSY (the replica is being replaced by a copy, or it waited for a snapshot while a
+  // change waited for it), Errc::unsupported_format (it needs a codec that is not among
+  // Options::codecs), or the system's own. Segments that are damaged are left alone.
   Result<CompactionReport> compact(const CompactOptions& options = {});
 
   // Protects the records from `from` on against Options::retention for as long as the Pin lives.

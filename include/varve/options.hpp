@@ -11,6 +11,7 @@
 #include "varve/batch_view.hpp"
 #include "varve/cipher.hpp"
 #include "varve/compression.hpp"
+#include "varve/detail/base/attach.hpp"
 #include "varve/environment.hpp"
 #include "varve/hook.hpp"
 #include "varve/logger.hpp"
@@ -133,6 +134,8 @@ struct Compaction {
   // Called before each pass, which then owns the result. Empty or null: a batch from Log::submit
   // that loses records is stored in the log's own encoding.
   Hook<std::shared_ptr<BatchCompactor>(), nullptr> batches{};
+
+  detail::Attach attach = detail::attach_compaction;  // no setting: leave it as it is
 };
 
 // How Log::compact goes about it.
@@ -205,7 +208,8 @@ struct Options {
   // How many of the most recently appended bytes may stay in the system's page cache. Older sealed
   // segments are dropped from it once they are durable, unless a reader has them mapped, so that
   // heavy appending does not evict what the host needs. Reading them later goes to the disk.
-  // Scans also leave no more than this mapped. nullopt: the system decides.
+  // Reads also leave no more than this mapped; unless memory is locked, random reads may exceed it
+  // while they go on. nullopt: the system decides.
   std::optional<std::uint64_t> page_cache_bytes = std::uint64_t{1} << 30;
 
   Retention retention{};
@@ -305,19 +309,21 @@ struct Options {
 
   // Whether the space of deleted records is reused for new segments or freed in small steps, so that
   // deleting does not stall syncs. The records then stay on the disk for up to a minute, and those
-  // of truncate_suffix() for as long as their file is in use. False: files are deleted at once, and
-  // truncate_suffix() copies a segment. Nullopt: true for files of at least 1 MiB, while 256 MiB of
-  // the disk are free.
+  // below the start in the first segment until that is deleted. False: truncations and checkpoints
+  // erase their records before they return, for which each copies up to a segment. Nullopt: true for
+  // files of at least 1 MiB, while 256 MiB of the disk are free.
   std::optional<bool> reuse_segments{};
 
   // Keeps the disk space for a checkpoint that is up to this many bytes larger than the current one,
-  // so that Log::checkpoint succeeds on a full disk. The space is held by a spare file. While the
-  // disk has no room for it, appends that need a new segment fail with Errc::no_space. Zero: no
-  // space is kept.
+  // so that Log::checkpoint succeeds on a full disk. While the disk has no room for that, appends fail
+  // with Errc::no_space. Zero: a log that has a checkpoint, or is passed to checkpoint_due(), keeps
+  // the space for one that is larger by a quarter, 1 MiB or the records that checkpoint_due() has seen
+  // since, whichever is most, but by at most a sixteenth of the free space.
   std::uint64_t checkpoint_reserve_bytes = 0;
 
   // Makes the log a buffer of the newest records. At `log_bytes_max`, which the writer must set, it
-  // deletes its oldest segment instead of refusing an append, whatever readers and pins hold it. A
+  // deletes its oldest segment instead of refusing an append, whatever readers and pins hold it; with
+  // Background::thread it does so half a segment earlier, so that no append waits. A
   // checkpoint still holds its records, and a full disk still refuses appends. Named readers of this
   // Log continue at the oldest record that is left, and count the others in Reader::dropped; a
   // read-only log sets the option for that. A replicated log refuses it with Errc::invalid_argument.

@@ -1,12 +1,15 @@
 // Reading single records of large batches. What a read verifies shows in the damage that it notices.
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/run_codec.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
@@ -144,7 +147,12 @@ TEST_CASE("point read: agrees with a scan, wherever it starts and however far it
   Random random(seed);
   const TempDir dir;
   const LoneReplica replica;
-  Log log = open_log(dir.path(), point_options(GENERATE(0, 1) ? replica.options() : small_log()));
+  Options options = point_options(GENERATE(0, 1) ? replica.options() : small_log());
+  if (GENERATE(false, true)) {
+    options.compression.codec = run_codec();
+    options.segment_bytes = 256u << 10;
+  }
+  Log log = open_log(dir.path(), options);
   while (log.segments().size() < 3)
     append_point_batch(log, random.between(1, random.one_in(2) ? 30 : 2000));
   std::vector<Timestamp> times;
@@ -182,6 +190,122 @@ TEST_CASE("point read: makes no storage call in a segment that it has read", "[l
   const std::uint64_t calls = batch.storage->calls();
   for (std::uint64_t offset = 0; offset < 1000; offset += 50) CHECK(reads_at(batch.reader, offset));
   CHECK(batch.storage->calls() == calls);
+}
+
+struct CountingCodec final : RunCodec {
+  Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
+    ++decompressed;
+    return RunCodec::decompress(in, out);
+  }
+  mutable int decompressed = 0;
+};
+
+TEST_CASE("point read: seeks within a compressed batch decompress it once", "[log][read]") {
+  const auto codec = std::make_shared<CountingCodec>();
+  Options options = point_options();
+  options.compression.codec = codec;
+  OneBatch batch(500, options);
+  append_point_batch(batch.log, 500);
+  codec->decompressed = 0;
+  for (std::uint64_t offset = 1000; offset-- > 0;) REQUIRE(reads_at(batch.reader, offset));
+  CHECK(codec->decompressed == 2);
+
+  SECTION("it can still be read verbatim") {
+    for (int round = 0; round < 2; ++round) {
+      REQUIRE(reads_at(batch.reader, 7));
+      const auto whole = batch.reader.next_batch(codec->id()).value();
+      REQUIRE((whole && whole->encoded));
+      CHECK(whole->offsets == OffsetRange{{0}, {500}});
+    }
+  }
+  SECTION("deleted records are not returned") {
+    REQUIRE(batch.log.truncate_prefix({100}));
+    CHECK_FALSE(reads_at(batch.reader, 99));
+    CHECK(reads_at(batch.reader, 100));
+  }
+  SECTION("replaced records are not returned") {
+    REQUIRE(batch.log.truncate_suffix({0}));
+    const std::string other(100, 'o');
+    REQUIRE(batch.log.append(std::vector<Record>(500, {.value = bytes(other)})));
+    batch.reader.seek({7});
+    REQUIRE(batch.reader.advance());
+    CHECK(text(*batch.reader.record().value) == other);
+  }
+}
+
+// Makes the disk fail once, after a batch was verified and while it is decompressed.
+struct FailingDiskCodec final : RunCodec {
+  Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
+    auto size = RunCodec::decompress(in, out);
+    if (file.empty()) return size;
+    std::filesystem::resize_file(std::exchange(file, {}), 0);
+    const std::byte unread = *static_cast<const volatile std::byte*>(in.data());
+    std::ranges::replace(out, std::byte{'v'}, unread);
+    return size;
+  }
+  mutable std::filesystem::path file;
+};
+
+TEST_CASE("point read: forgets what it has decompressed while the disk failed", "[log][read]") {
+  const TempDir dir;
+  const auto codec = std::make_shared<FailingDiskCodec>();
+  Options options = point_options();
+  options.compression.codec = codec;
+  Log log = open_log(dir.path(), options);
+  append_point_batch(log, 500);
+  REQUIRE(log.roll());
+  const std::filesystem::path path = dir.path() / detail::segment_name({0});
+  const std::string content = read_file(path);
+  codec->file = path;
+  Reader reader = log.reader({0});
+  REQUIRE_FALSE(reads_at(reader, 7));
+  REQUIRE(reader.status().error().code() == std::errc::io_error);
+  write_file(path, content);
+  CHECK(reads_at(reader, 7));
+}
+
+TEST_CASE("scan: any mix of records reads back as it was appended", "[log][read]") {
+  const std::uint64_t seed = fresh_seed();
+  CAPTURE(seed);
+  Random random(seed);
+  Log log = open_log(make_memory_storage());
+  const std::string filler(300, 'f');
+  const auto some_bytes = [&]() -> std::optional<Bytes> {
+    if (random.one_in(4)) return std::nullopt;
+    return bytes(filler).first(random.below(filler.size()));
+  };
+  const std::vector<Header> headers{{"a", bytes(filler)}, {"", std::nullopt}, {"c", Bytes()}};
+  const auto size_of = [](const std::optional<Bytes>& one) { return one ? one->size() + 1 : 0; };
+  std::vector<Record> records(2000);
+  Reader tail = log.reader({0});
+  const auto check_until = [&](Reader& reader, std::uint64_t end) {
+    for (std::uint64_t offset = reader.next_offset().value; offset < end; ++offset) {
+      REQUIRE(reader.advance());
+      const RecordView& found = reader.record();
+      const Record& wanted = records[offset];
+      REQUIRE(found.offset == Offset{offset});
+      REQUIRE(size_of(found.key) == size_of(wanted.key));
+      REQUIRE(size_of(found.value) == size_of(wanted.value));
+      REQUIRE(std::ranges::equal(found.headers, wanted.headers, {}, &Header::name, &Header::name));
+      REQUIRE((wanted.timestamp ? found.timestamp == *wanted.timestamp
+                                : found.timestamp >= found.append_time));
+    }
+    REQUIRE_FALSE(reader.advance());
+    REQUIRE(reader.status());
+  };
+  for (Record& record : records) {
+    record = {some_bytes(), some_bytes()};
+    if (random.one_in(3)) record.headers = std::span(headers).last(random.between(1, 3));
+    if (random.one_in(3)) record.timestamp = Timestamp(std::chrono::milliseconds(random.below(99)));
+    REQUIRE(log.append(record, os_ack));
+    if (random.one_in(7)) check_until(tail, log.end_offset().value);
+  }
+  for (int i = 0; i < 50; ++i) {
+    const std::uint64_t begin = random.below(records.size() - 100);
+    const std::uint64_t end = begin + random.below(100);
+    Reader reader = log.reader({begin}, {.until = Offset{end}});
+    check_until(reader, end);
+  }
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // What a named reader's commit writes, and what is left of it after a crash.
 #include <chrono>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <optional>
@@ -11,7 +12,9 @@
 #include "support/log_tools.hpp"
 #include "support/paths.hpp"
 #include "support/storage_files.hpp"
+#include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 
 namespace varve::test {
@@ -110,7 +113,9 @@ TEST_CASE("reader commit: deletion follows only what is synced", "[log][named_re
   REQUIRE(reader.commit());
   while (rig.writer.tick() && reader.advance()) {
     CHECK(rig.after_power_loss() >= rig.writer.start_offset());
+    const std::uint64_t syncs = rig.storage->calls(StorageOp::sync);
     REQUIRE(reader.commit());
+    CHECK(rig.storage->calls(StorageOp::sync) - syncs <= 1);  // also at the end of a segment
   }
   CHECK(rig.writer.start_offset() == rig.writer.end_offset());
 }
@@ -174,6 +179,47 @@ TEST_CASE("reader commit: survives a move back, a pin and a damaged copy", "[log
   }
   REQUIRE(finish_job(reader));
   CHECK(rig.after_power_loss() == Offset{6});
+}
+
+TEST_CASE("reader commit: unsynced ones open the file once, and notice every change to it",
+          "[log][named_reader]") {
+  const TempDir directory;
+  const std::filesystem::path path = directory.path() / pin_file;
+  struct CountingStorage final : ForwardingStorage {
+    using ForwardingStorage::ForwardingStorage;
+    Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+      ++opens;
+      return ForwardingStorage::open(name, mode);
+    }
+    int opens = 0;
+  };
+  const auto storage =
+      std::make_shared<CountingStorage>(open_file_storage(directory.path(), true).value());
+  Log log = open_log(storage);
+  for (int job = 0; job < 10; ++job) REQUIRE(append_text(log, "job"));
+  Reader reader = log.open_reader("a/b", {.ack = Ack::os}).value();
+  storage->opens = 0;
+  for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
+  CHECK(storage->opens == 1);
+  SECTION("a pin") { REQUIRE(open_log(directory.path(), read_only()).pin("a/b", {9})); }
+  SECTION("its deletion") { std::filesystem::remove(path); }
+  SECTION("its replacement by a copy") {
+    const std::string content = read_file(path);
+    std::filesystem::remove(path);
+    write_file(path, content);
+  }
+  REQUIRE(finish_job(reader));
+  CHECK(Rig::position(open_log(directory.path(), read_only())) == Offset{6});
+}
+
+TEST_CASE("reader commit: notices a deletion on a storage without is_named",
+          "[log][named_reader]") {
+  Rig rig;
+  Reader reader = rig.open({.ack = Ack::os});
+  for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
+  REQUIRE(rig.storage->remove(pin_file));
+  REQUIRE(finish_job(reader));
+  CHECK(Rig::position(rig.writer) == Offset{6});
 }
 
 TEST_CASE("reader commit: revision 1 of the file is written byte for byte", "[log][golden]") {

@@ -117,7 +117,7 @@ TEST_CASE("journal: closed and idle logs do not need it", "[journal]") {
   }
   machine.cut_power();
   fs::remove_all(machine.path("journal"));
-  CHECK(read_file(machine.path("a") / "MANIFEST")[8] == 1);  // the version
+  CHECK(!has_lease(*machine.disk("a")));
   CHECK(journaled(Log::open(machine.path("a")).value()) == Values{"one"});
 }
 
@@ -126,10 +126,10 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   for (const char* name : {"a", "journal"})
     machine.disks[name] = std::make_shared<FaultyStorage>(make_memory_storage());
   REQUIRE(append_text(machine.join("a"), "one", {}));
-  // Kills the process while it closes the log, before the last sync of the directory.
+  // Kills the process while it closes the log, before the sync of its last manifest.
   std::map<std::string, Disk> killed;
-  machine.disk("a")->on_call([&](StorageOp op, std::string_view) {
-    if (op != StorageOp::sync_names) return;
+  machine.disk("a")->on_call([&](StorageOp op, std::string_view file) {
+    if (op != StorageOp::sync || file != "MANIFEST") return;
     for (const auto& [name, disk] : machine.disks)
       killed[name] = disk->copy_after_kill(make_memory_storage()).value();
   });
@@ -234,7 +234,8 @@ TEST_CASE("journal: it drops the records of a log that no longer needs them", "[
       REQUIRE(machine.journal->release(*machine.disk("a")));
   }
   SECTION("released with a damaged manifest") {
-    write_file(machine.path("a") / "MANIFEST", "damaged");
+    for (const char* name : {"MANIFEST", "MANIFEST.spare"})
+      write_file(machine.path("a") / name, "damaged");
     CHECK(machine.journal->release(*machine.disk("a")).error() == Errc::corrupt);
   }
   SECTION("released before a power loss") {
@@ -463,7 +464,7 @@ TEST_CASE("journal: without it, the end of a read-only log is an error until rec
   CHECK(journaled(log) == expected);
 }
 
-TEST_CASE("journal: it closes as a log, with the leases that remain", "[journal]") {
+TEST_CASE("journal: it closes as a ring, with the leases that remain", "[journal]") {
   Machine machine;
   machine.join("earlier");
   machine.crash_with_records();
@@ -472,13 +473,33 @@ TEST_CASE("journal: it closes as a log, with the leases that remain", "[journal]
   machine.start();
   REQUIRE(machine.open("earlier"));
   REQUIRE(machine.journal->close());
-  CHECK(read_file(machine.path("journal") / "MANIFEST")[8] == 1);  // the version
-  CHECK_FALSE(fs::exists(machine.path("journal") / "0.ring"));
+  CHECK(read_file(machine.path("journal") / "MANIFEST")[8] == 5);  // the version
   if (GENERATE(false, true)) {
     machine.cut_power();
     machine.start();
   }
   CHECK(journaled(machine.open("a").value()) == Values{"one", "two"});
+}
+
+TEST_CASE("journal: without leases it closes small and empty, and reserves again for the next",
+          "[journal]") {
+  Machine machine;
+  const auto ring = [&](int file) {
+    return read_file(machine.path("journal") / (std::to_string(file) + ".ring"));
+  };
+  for (const char* name : {"a", "b"}) {
+    REQUIRE(append_text(machine.join(name), "a secret", {}));
+    CHECK((ring(0) + ring(1)).find("a secret") != std::string::npos);
+    CHECK(std::min(ring(0).size(), ring(1).size()) >= 16u << 10);
+    REQUIRE(machine.journal->close());
+    CHECK((ring(0) + ring(1)).find("a secret") == std::string::npos);
+    CHECK(ring(0).size() + ring(1).size() <= 16u << 10);
+    machine.logs.clear();
+    machine.start();
+    const std::string closed = ring(0) + ring(1);
+    REQUIRE(machine.journal->write_back());
+    CHECK((ring(0) + ring(1) == closed));  // so it needs no free space
+  }
 }
 
 TEST_CASE("journal: a copy from before a write-back is refused, although it has the lease",

@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -146,8 +147,10 @@ std::vector<Patient> patients() {
            [](Files& f, const auto& names) { std::swap(f.at(names[0]), f.at(names[1])); });
     change("a missing manifest" + of, files, {}, true,
            [](Files& f, const auto&) { f.erase("MANIFEST"); });
-    change("a damaged manifest" + of, files, {}, true,
-           [](Files& f, const auto&) { flip_bit(f.at("MANIFEST"), 999); });
+    change("a damaged manifest" + of, files, {}, true, [](Files& f, const auto&) {
+      f = with_plain_manifest(f);
+      flip_bit(f.at("MANIFEST"), 999);
+    });
     change("a foreign segment after the end" + of, files, {}, true, [](Files& f, const auto&) {
       f[detail::segment_name({intact_end})] =
           make_closed_log({.durable = 50, .seed = 77}).at(detail::segment_name({0}));
@@ -219,7 +222,7 @@ std::vector<Patient> patients() {
       Log log = open_log(storage, small_options());
       append_plan(log, {.durable = intact_end - more, .per_flush = 10});
       REQUIRE(log.close());
-      const auto manifest = copy_files(*storage).at("MANIFEST");
+      const auto manifest = with_plain_manifest(copy_files(*storage)).at("MANIFEST");
       log = open_log(storage, small_options(2));
       append_plan(log, {.durable = intact_end, .per_flush = 10});
       if (closed) REQUIRE(log.close());
@@ -394,6 +397,19 @@ TEST_CASE("salvage: a log that ends before its start is refused, and goes on aft
   CHECK(!verified->intact());
   REQUIRE(salvage(*storage));
   check_goes_on(storage, 20);
+}
+
+TEST_CASE("salvage: it keeps a copy of the manifest's damaged slots", "[recovery][salvage]") {
+  const auto written = make_memory_storage();
+  Log log = open_log(written, small_options());
+  REQUIRE(append_text(log, "record"));
+  Files files = copy_files(*written);
+  std::ranges::fill(files.at("MANIFEST.spare"), std::byte{'x'});
+  const auto report = salvage(*memory_with(files));
+  REQUIRE(report);
+  CHECK(std::ranges::any_of(report->copies, [](const std::string& name) {
+    return name.starts_with("MANIFEST.spare.salvaged-");
+  }));
 }
 
 TEST_CASE("salvage: a file that lost its version, too, is damaged, not of another version",

@@ -11,12 +11,13 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/journal/lease_search.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/replay/lease_search.hpp"
 #include "varve/detail/segment/header_repair.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_rewriter.hpp"
@@ -56,6 +57,7 @@ class Salvager {
  private:
   Result<void> salvage_locked() {
     // Whoever was killed may have left a manifest that can go again.
+    VARVE_TRY(settle_manifest(storage_));
     VARVE_TRY(storage_.sync_names());
     VARVE_TRY(finish_interrupted());
     VARVE_TRY(remove_unfinished());
@@ -118,7 +120,7 @@ class Salvager {
     if (!stored) return {};
     stored->has_values = false;
     stored->generation = ++found_.manifest.generation;
-    return store_in_any_room(storage_, *stored);
+    return commit_manifest(storage_, *stored);
   }
 
   // If the listed checkpoint is damaged, or there is no manifest, another file may take its place.
@@ -149,8 +151,12 @@ class Salvager {
     for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
     found_.manifest.has_values = storage_.stat(values_name).has_value();
-    if (found_.manifest_rebuilt && storage_.stat(manifest_name))
+    if (found_.manifest_rebuilt && storage_.stat(manifest_name)) {
       VARVE_TRY(copy(std::string(manifest_name)));
+      if (ManifestFiles files(storage_); files.read(/*all_slots=*/false) && files.is_pointer() &&
+                                         storage_.stat(manifest_spare_name))
+        VARVE_TRY(copy(std::string(manifest_spare_name)));
+    }
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {
       VARVE_TRY(keep(i));
       const SegmentScan& scan = found_.segments[i].scan;

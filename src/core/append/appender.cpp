@@ -16,7 +16,7 @@ namespace varve::inline v0::detail {
 
 Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
                    const LogEnd& end, std::shared_ptr<SegmentWriter> active,
-                   std::shared_ptr<SharedFlush> journal)
+                   const std::shared_ptr<OpenJournal>& journal)
     : core_(std::move(core)),
       versions_(versions),
       encoder_(encoder),
@@ -26,19 +26,11 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       active_(std::move(active)),
       as_closed_(core_->current.facts()->clean),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
-      policy_(core_->options, end.next_position),
+      policy_(core_->options, /*has_journal=*/journal != nullptr, end.next_position),
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),
-      flusher_(versions, *this, mutex_, end.next_position, std::move(journal)) {
-  versions.on_no_space([this] { free_unused_files(); });
-}
-
-void Appender::on_work(std::function<void()> ahead, std::function<void()> chores) {
-  const std::lock_guard lock(mutex_);
-  call_ahead_ = std::move(ahead);
-  call_chores_ = std::move(chores);
-}
+      flusher_(versions, *this, mutex_, end.next_position, journal) {}
 
 // ---- append ------------------------------------------------------------------------------------
 
@@ -95,7 +87,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
       VARVE_TRY(check_files());
     const bool joined = joins(bytes, records.size());
     if (!joined) {
-      VARVE_TRY(make_room(bytes, records.size()));
+      VARVE_TRY(prepare_records(bytes, records.size()));
       active_->reserve(records.size());
       if (!active_->has_records()) note_first_append();
       if (active_->open_frame_empty() && active_->open_time_ms() != now_ms_) open_frame();
@@ -211,7 +203,7 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
 // Stores a body as a sealed frame at the end. The caller holds mutex_.
 Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes,
                                           bool held) {
-  VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(body.size(), body.records));
+  VARVE_TRY_ASSIGN(const BodyPath path, prepare_frame(body.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
   frame.flags = body.flags;
@@ -241,7 +233,7 @@ Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t c
 // lock.
 void Appender::note_first_append() noexcept {
   first_append_ms_ = now_ms_;
-  if (core_->policies.roll_age().count() != 0 && call_chores_) call_chores_();
+  if (core_->policies.roll_age().count() != 0) core_->tasks.wake(Work::maintain);
 }
 
 [[gnu::noinline]] Error Appender::fail_not_stored() {
@@ -270,16 +262,15 @@ void Appender::tick_clock(Ack ack) noexcept {
 // The caller holds mutex_.
 [[gnu::noinline]] Result<void> Appender::check_files() {
   auto checked = files_.check(active_ ? active_->shared_file().get() : nullptr);
-  if (files_.take_sealed_request() && call_chores_) call_chores_();
+  if (files_.take_sealed_request()) core_->tasks.wake(Work::maintain);
   return checked;
 }
 
 [[gnu::noinline]] void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
   timestamp_ms_ = default_timestamp(now_ms_, clock_ms);
   // Maintenance logs the warning, because no logger may be called under this lock.
-  if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_ &&
-      call_chores_)
-    call_chores_();
+  if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_)
+    core_->tasks.wake(Work::maintain);
 }
 
 Result<void> Appender::check_offsets(std::uint64_t count) const {

@@ -56,10 +56,9 @@ class Appender final : FlushSource {
   // `active`: the segment to go on with, after a clean close; null otherwise. The references outlive it.
   Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const BatchEncoder& encoder,
            const LogEnd& end, std::shared_ptr<SegmentWriter> active,
-           std::shared_ptr<SharedFlush> journal);
+           const std::shared_ptr<OpenJournal>& journal);
   Appender(const Appender&) = delete;
   Appender& operator=(const Appender&) = delete;
-  ~Appender() { versions_.on_no_space(nullptr); }
 
   // Not for a replicated log: see append_entries(). `held`: although the call has Ack::os, its caller
   // waits for a sync before it acknowledges the records. See FileFlusher::hold.
@@ -126,31 +125,21 @@ class Appender final : FlushSource {
 
   // ---- for the background ----
 
-  // Sets what is called when there is something to prepare, and when there is something to record
-  // or to flush. Neither must call back.
-  void on_work(std::function<void()> ahead, std::function<void()> chores);
-
-  // Sets what is called when take_unwritten() has something. It must not call back.
-  void on_unwritten(std::function<void()> call);
   // Returns each part once, and only of a log whose WritePlan asks for that.
   Unwritten take_unwritten(std::uint64_t bytes_max) noexcept;
 
   // Gets the disk space that an append of that size needs, but appends nothing.
   Result<void> reserve_append(std::uint64_t bytes);
 
-  void wake_maintenance() override;
   FileWatch& file_watch() noexcept { return files_; }
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
   void discard_spare() { allocator_.discard(); }
-  bool free_unused_files();  // the spare and all of FreeFiles, now; whether one held old records
-
-  // Erases a step of the old bytes in the spare and the active segment, if they may not stay. Lowers
-  // `next` while there are any.
-  void expire_old_bytes(Deadline& next);
+  OldBytes old_in_spare() { return allocator_.old_in_spare(); }
   Result<void> erase_old_bytes();  // of the active segment, now
 
   bool wants_sync() const;  // SyncPolicy::every_bytes is reached, or a sync is owed
+  bool will_roll() const;   // the active segment is half full
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
   Filling filling() const;
@@ -165,7 +154,6 @@ class Appender final : FlushSource {
     PageShape pages{};
     std::uint64_t pages_from = 0;  // what was ready at the last wake-up
     bool spare = false;
-    std::uint64_t size = 0;  // the segment's, rounded down to a power of two
     bool write_out = false;
     std::uint64_t written_out = 0;  // the end of the last Unwritten
   };
@@ -188,8 +176,8 @@ class Appender final : FlushSource {
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
   Result<void> check_offsets(std::uint64_t count) const;
-  Result<void> make_room(std::uint64_t bytes, std::uint64_t count);
-  Result<BodyPath> make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count);
+  Result<void> prepare_records(std::uint64_t bytes, std::uint64_t count);
+  Result<BodyPath> prepare_frame(std::uint64_t body_bytes, std::uint64_t count);
   void make_plan(std::uint64_t reach) noexcept;
   Result<void> prepare_pages(std::uint64_t reach);
   void ask_ahead(std::uint64_t reach) noexcept;
@@ -248,9 +236,6 @@ class Appender final : FlushSource {
   std::atomic<std::uint64_t> written_bytes_min_;  // of that plan, for those without the lock
   Asked asked_;
   bool sync_noticed_ = false;  // since the last flush
-  std::function<void()> call_ahead_;
-  std::function<void()> call_chores_;
-  std::function<void()> call_write_out_;
   FileWatch files_{*core_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_

@@ -33,8 +33,7 @@ Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   log.versions_.locks.change.assume_held();
   VARVE_TRY_ASSIGN(Changes changes, log.versions_.commit(edit));
   // A scan tells a reused file's old frames from new ones by their lower offsets.
-  if (edit.start && edit.end->next_offset < end_.end.next_offset)
-    log.allocator_.discard_old_files();
+  if (changes.start < changes.old_start) (void)guarded([&] { log.allocator_.discard(); });
   std::unique_lock<std::mutex> relocked;
   if (!lock_) relocked = std::unique_lock(log.mutex_);
   log.end_ = *edit.end;
@@ -42,10 +41,10 @@ Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   if (edit.epoch) log.epoch_.store(*edit.epoch, std::memory_order_relaxed);
   log.first_append_ms_.reset();
   log.now_ms_ = std::max<std::int64_t>(log.end_.append_time_ms, 0);
-  log.policy_.restart_at(log.end_.next_position);
+  log.policy_.move_end(log.end_.next_position);
   log.asked_ = {};
   log.sync_noticed_ = log.as_closed_ = log.writing_ = false;
-  log.flusher_.files().restart_at({log.end_.next_offset, log.end_.next_position});
+  log.flusher_.files().move_end({log.end_.next_offset, log.end_.next_position});
   return changes;
 }
 

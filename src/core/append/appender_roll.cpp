@@ -15,6 +15,7 @@ namespace varve::inline v0::detail {
 Result<void> Appender::roll(std::uint64_t body_bytes) {
   flusher_.files().unsettle();  // a shared sync must not wait for the new file
   if (active_ && !active_->has_records()) return enlarge(body_bytes);
+  VARVE_TRY(versions_.reserve_for_roll());
   VARVE_TRY(allocator_.prepare(body_bytes, plan_.first_pages));
 
   // All memory first: after the rename nothing may fail.
@@ -23,7 +24,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
   CurrentVersion::Roll draft(core_->current);
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
   publish_active(install(std::move(next)), view, draft);
-  if (call_chores_) call_chores_();
+  core_->tasks.wake(Work::maintain);
   return check_open();
 }
 
@@ -90,12 +91,24 @@ bool Appender::wants_spare() const noexcept {
   return active_->end_if_sealed().value > active_->capacity() / 2 || wants_early_roll();
 }
 
+bool Appender::will_roll() const {
+  const std::lock_guard lock(mutex_);
+  return active_ && wants_spare();
+}
+
 Result<void> Appender::prepare_spare() {
   std::unique_lock lock(mutex_);
   if (!active_ || !wants_spare()) return {};
   const PageShape first_pages = plan_.first_pages;
   lock.unlock();
   return allocator_.prepare(/*body_bytes=*/0, first_pages);
+}
+
+bool Appender::mark_end() {
+  const std::lock_guard lock(mutex_);
+  // A log that was closed has such a frame. If there is no room for one now, the next append opens
+  // it.
+  return !active_ || writing_ || as_closed_ || begin_writing().has_value();
 }
 
 }  // namespace varve::inline v0::detail

@@ -8,7 +8,7 @@
 namespace varve::inline v0::detail {
 
 // Makes sure that records of that size can be encoded into the open frame.
-Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
+Result<void> Appender::prepare_records(std::uint64_t bytes, std::uint64_t count) {
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
   if (active_ && active_->starts_frame(bytes, count)) seal_and_open_frame();
@@ -22,7 +22,7 @@ Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
 }
 
 // The same for a frame of its own; none is open then. Returns how to place its body.
-Result<BodyPath> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count) {
+Result<BodyPath> Appender::prepare_frame(std::uint64_t body_bytes, std::uint64_t count) {
   VARVE_TRY(check_files());
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
@@ -37,7 +37,10 @@ Result<BodyPath> Appender::make_room_for_frame(std::uint64_t body_bytes, std::ui
     VARVE_TRY(prepare_pages(reach));
     return BodyPath::mapping;
   }
-  if (reach > active_->space().ready()) VARVE_TRY(active_->space().claim(reach));
+  if (reach > active_->space().ready()) {
+    VARVE_TRY(core_->space.keep_reserve());
+    VARVE_TRY(active_->space().claim(reach));
+  }
   if (plan_.way == WriteWay::overwrite) ask_ahead(reach);
   return BodyPath::write;
 }
@@ -46,13 +49,13 @@ Result<void> Appender::reserve_append(std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   VARVE_TRY(check_open());
   tick_clock(Ack::disk);
-  return make_room(
+  return prepare_records(
       std::min<std::uint64_t>(bytes, body_bytes_max(core_->options.segment_bytes) - 64), 1);
 }
 
 // Plans for an append that stores up to `reach` in the active segment.
 void Appender::make_plan(std::uint64_t reach) noexcept {
-  const JournalMember* const member = flusher_.member();
+  const SharedSync* const member = flusher_.member();
   const bool journaled = member != nullptr && member->serves(unsynced_bytes());
   plan_ = policy_.plan(active_->base_position() + reach, journaled,
                        /*is_reused=*/reach <= active_->space().old().bytes);
@@ -62,6 +65,7 @@ void Appender::make_plan(std::uint64_t reach) noexcept {
 Result<void> Appender::prepare_pages(std::uint64_t reach) {
   if (SegmentSpace& space = active_->space(); reach > space.ready()) {
     if (plan_.ahead_bytes != 0) core_->counters.stalls.fetch_add(1, std::memory_order_relaxed);
+    VARVE_TRY(core_->space.keep_reserve());
     VARVE_TRY(space.make_ready(reach, plan_.pages));
   }
   ask_ahead(reach);
@@ -73,7 +77,7 @@ void Appender::ask_ahead(std::uint64_t reach) noexcept {
   if (ready >= std::min(reach + plan_.ahead_bytes_min, active_->capacity())) return;
   asked_.pages_until = std::min(reach + plan_.ahead_bytes, active_->capacity());
   asked_.pages = plan_.pages;
-  if (std::exchange(asked_.pages_from, ready) != ready && call_ahead_) call_ahead_();
+  if (std::exchange(asked_.pages_from, ready) != ready) core_->tasks.wake(Work::prepare);
 }
 
 Result<void> Appender::make_ready() {
@@ -85,35 +89,12 @@ Result<void> Appender::make_ready() {
   // An append that needs some of the pages waits for one such step.
   constexpr std::uint64_t step_bytes = 1u << 20;
   SegmentSpace& space = segment->space();
-  while (space.ready() < asked.pages_until)
+  while (space.ready() < asked.pages_until) {
+    VARVE_TRY(core_->space.keep_reserve());
     VARVE_TRY(
         space.make_ready(std::min(space.ready() + step_bytes, asked.pages_until), asked.pages));
-  return {};
-}
-
-bool Appender::free_unused_files() {
-  allocator_.discard();
-  return core_->free_files.free_all();
-}
-
-// In the order in which a file passes through them.
-void Appender::expire_old_bytes(Deadline& next) {
-  if (const OldBytes old = allocator_.old_in_spare(); old.bytes != 0) {
-    if (!core_->free_files.may_stay(old)) allocator_.discard();
-    be_called_in(next, FreeFiles::poll_interval);
   }
-  const std::shared_ptr<SegmentWriter> segment = active();
-  if (!segment || segment->space().old().bytes <= segment->frames_end()) return;
-  be_called_in(next, FreeFiles::poll_interval);
-  if (core_->free_files.may_keep_in_use(segment->space().old())) return;
-  // The next tick may be far away.
-  if (core_->options.background == Background::manual) return (void)erase_old_bytes();
-  const auto begin = std::chrono::steady_clock::now();
-  const auto erased = segment->space().erase_step();
-  if (erased.value_or(false))
-    pause_freeing(next, begin);
-  else if (erased.has_value())
-    (void)erase_old_bytes();
+  return {};
 }
 
 Result<void> Appender::erase_old_bytes() {

@@ -1,5 +1,4 @@
 // How a log is opened, worked for, and closed.
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -12,16 +11,16 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
-#include "varve/detail/journal/lease_release.hpp"
-#include "varve/detail/journal/replayed_view.hpp"
-#include "varve/detail/policy/compaction.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/readers_file.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/journal.hpp"
 
 namespace varve::inline v0 {
 
@@ -29,19 +28,17 @@ using namespace detail;
 
 namespace {
 
-// When chores that ran out of memory are tried again.
-constexpr std::chrono::milliseconds retry_after{100};
-
 Error bad_option(std::string what) { return {Errc::invalid_argument, std::move(what)}; }
 
 Result<void> check_times(const Options& options) {
-  const Compaction compaction = options.compaction.value_or(Compaction());
+  const auto& compaction = options.compaction;
+  constexpr std::chrono::milliseconds unset{0};
   const std::pair<const char*, std::chrono::milliseconds> times[] = {
       {"segment_age", options.segment_age},
       {"retention.age", options.retention.age},
-      {"compaction.min_lag", compaction.min_lag},
-      {"compaction.max_lag", compaction.max_lag},
-      {"compaction.delete_retention", compaction.delete_retention},
+      {"compaction.min_lag", compaction ? compaction->min_lag : unset},
+      {"compaction.max_lag", compaction ? compaction->max_lag : unset},
+      {"compaction.delete_retention", compaction ? compaction->delete_retention : unset},
       {"open_timeout", options.open_timeout},
       {"sync.every", options.sync.every}};
   for (const auto& [name, time] : times)
@@ -122,17 +119,11 @@ void await_creation(Options& options, const Locate& locate) {
   }
 }
 
-// `journal` may be null. It drops the leases that the recovered log no longer has.
-Result<Recovered> replay_and_recover(StorageBackend& storage, StorageLock& lock,
-                                     const Options& options, JournalStore* journal) {
-  VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(storage, journal));
-  if (journal != nullptr) VARVE_TRY(sync_before_release(*journal, storage, lease));
-  const bool may_resume = journal != nullptr && journal->may_resume(lease, storage);
-  VARVE_TRY_ASSIGN(Recovered recovered,
-                   recover_for_writing(storage, options, may_resume ? lease : 0));
-  lock.mark_recovered();
-  if (journal != nullptr && recovered.manifest.journal.lease == 0)
-    release_leases_of(*journal, storage, lease, MovedLease::release);
+Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
+                                const Options& options) {
+  VARVE_TRY(replay_journal(storage, nullptr));
+  auto recovered = recover_for_writing(storage, options, 0);
+  if (recovered) lock.mark_recovered();
   return recovered;
 }
 
@@ -179,24 +170,23 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
   await_creation(options, [&] { return storage; });
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
-  // Taken out of the options, which a Reader may keep long after the log is closed.
-  std::shared_ptr<SharedFlush> journal;
-  if (const auto owner = std::exchange(options.journal, nullptr)) {
-    VARVE_TRY_ASSIGN(SharedFlush* const shared, owner->shared_flush());
-    journal = {owner, shared};
-  }
+  // Taken out of the options, which a Reader may keep long after the log is closed. So only this
+  // function reads Options::journal.
+  std::shared_ptr<OpenJournal> journal;
+  if (const auto owner = std::exchange(options.journal, nullptr))
+    journal = {owner, owner->for_logs_};
+  if (journal) VARVE_TRY(journal->check_process());
   if (options.access == Access::read_only)
-    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options),
-                                journal ? &journal->store() : nullptr));
+    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options), journal.get()));
   else
-    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), std::move(journal)));
+    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), journal));
   impl->report.took = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::steady_clock::now() - begin);
   return impl;
 }
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
-                                    std::shared_ptr<SharedFlush> journal) {
+                                    const std::shared_ptr<OpenJournal>& journal) {
   VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
   auto locked = storage->lock();
   if (!locked && locked.error() == Errc::locked && await_disposals()) locked = storage->lock();
@@ -204,11 +194,12 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !storage->stat(manifest_name))
     VARVE_TRY(create_readers_file(*storage));
-  VARVE_TRY_ASSIGN(Recovered recovered, replay_and_recover(*storage, *lock, options,
-                                                           journal ? &journal->store() : nullptr));
+  VARVE_TRY(settle_manifest(*storage));
+  VARVE_TRY_ASSIGN(Recovered recovered, journal ? journal->recover(*storage, *lock, options)
+                                                : recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
-  VARVE_TRY(guard_cipher(storage, options));
   core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  core->tasks.keep_alive(in_use);
 
   std::shared_ptr<SegmentWriter> active;
   if (recovered.active) {
@@ -220,9 +211,9 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->current.publish(nullptr, new_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
                         {recovered.end.next_offset, recovered.durable_offset});
   core->cleaned.store(recovered.manifest.cleaned_offset);
-  if (keys) VARVE_TRY(keys->verify());
+  if (core->options.cipher) VARVE_TRY(LogAccess{*this}.attach(*core->options.cipher));
 
-  versions.emplace(*core);
+  versions.emplace(*core, recovered.has_durable_names);
   const bool was_encrypted = recovered.manifest.encrypted;
   const bool encrypts = encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)
@@ -231,114 +222,54 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // Salvage cannot tell an application's own codec with that id from encryption.
   const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
   encoder.emplace(core->options,
-                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec,
-                  core->options.replicator ? keys.get() : nullptr);
-  std::shared_ptr<ReplicaState> state;
-  if (core->options.replicator) {  // before the appender reads the manifest's flags
-    VARVE_TRY_ASSIGN(state, open_replica_state());
-    versions->on_stored([state](const ManifestFacts& now) { state->note_manifest(now); });
-  }
+                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
+  if (core->options.replicator)  // before the appender reads the manifest's flags
+    VARVE_TRY(LogAccess{*this}.attach(*core->options.replicator));
   appender = std::make_unique<Appender>(core, *versions, *encoder, recovered.end, std::move(active),
-                                        std::move(journal));
+                                        journal);
   editor = std::make_unique<LogEditor>(*versions, *appender);
-  maintenance = std::make_unique<Maintenance>(*editor);
+  maintenance = std::make_unique<Maintenance>(*editor, features);
   VARVE_TRY(editor->pins.recover());
   // The log must open on a full disk too, and damaged values are reported to those who use them.
-  if (recovered.has_value_file && (keys || !recovered.manifest.has_values) && !renew_values())
+  if (recovered.has_value_file && (core->options.cipher || !recovered.manifest.has_values) &&
+      !renew_values())
     VARVE_TRY(appender->check_open());
-  if (core->options.log_bytes_max != 0 ||
-      recovered.end.next_position >= VersionSet::spare_from_bytes)
-    versions->reserve_space();
-  (void)core->checkpoint_reserve.renew();  // the log must open on a full disk too
+  if (!recovered.was_idle) VARVE_TRY(versions->claim_room());
+  editor->reclaimer.recover();
   maintenance->warn_of_clock_skew();
-  if (core->options.replicator) {
-    core->replicated = true;
-    replica = std::make_unique<ReplicaWriter>(core, *encoder, keys.get(), *editor, *maintenance,
-                                              std::move(state));
-    if (!recovered.was_idle) appender->mark_end();
-    VARVE_TRY(start_replica_positions());
-  }
+  VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
+  if (replica && !recovered.was_idle) appender->mark_end();
   appender->file_watch().start(*lock);
-  VARVE_TRY(start_background());
-  open_callbacks();
-  return replica ? core->options.replicator->start(*replica) : Result<void>();
+  VARVE_TRY(start_tasks());
+  return replica ? core->options.replicator->start(*entries) : Result<void>();
 }
 
-// That of a log that becomes replicated, which is empty, is made before the manifest says so.
-Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
-  if (core->current.facts()->replicated) return ReplicaState::open(*core->storage);
-  const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage, page_bytes));
-  VARVE_TRY(versions->commit(FactsEdit{.replicated = true}));
-  return state;
-}
-
-Result<void> Log::Impl::start_background() {
-  if (core->options.background == Background::manual) return {};
-  VARVE_TRY_ASSIGN(ahead.thread, BackgroundThread::shared(BackgroundThread::Kind::ahead));
-  VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
-  core->segments.set_timer([this] { return wake_unmapper(); });
+Result<void> Log::Impl::start_tasks() {
+  Tasks& tasks = core->tasks;
+  if (core->options.compaction) VARVE_TRY(core->options.compaction->attach({*this}));
+  if (!tasks.has_threads()) return {};
+  core->segments.forget_below(offset_max.value);  // what opening has mapped got no timer
+  add_close_idle();
   // What matters of their errors is told to the observer and to appends.
-  ahead.place = add_task(ahead, [this]() -> Deadline {
-    if (!guarded([&] { (void)report_failure(maintenance->prepare()); }))
-      return std::chrono::steady_clock::now() + retry_after;
-    if (!maintenance->cannot_prepare()) return std::nullopt;
+  VARVE_TRY(tasks.start(Work::prepare, [this](Deadline& next) {
+    (void)report_failure(maintenance->prepare());
     // Without a retry, an idle log would never learn that the failure has ended.
-    return std::chrono::steady_clock::now() + std::chrono::seconds(1);
-  });
-  recorder.place = add_task(recorder, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { (void)report_failure(maintenance->run(next)); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  freer.thread = recorder.thread;
-  freer.place = add_task(freer, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { maintenance->free_space(next); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  core->free_files.on_work([this] { freer.place->notify(); });
-  if (core->options.journal || core->options.reserve_bytes != 0)
-    write_out.emplace(*core, *appender, *recorder.thread);
-  if (core->options.compaction) VARVE_TRY(start_compactor());
-  appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
-  core->position_listener.set([this] {
-    if (core->options.delete_consumed || editor->trimmer.is_held()) recorder.place->notify();
-  });
+    if (maintenance->cannot_prepare()) be_called_in(next, std::chrono::seconds(1));
+  }));
+  VARVE_TRY(tasks.start(Work::maintain,
+                        [this](Deadline& next) { (void)report_failure(maintenance->run(next)); }));
+  VARVE_TRY(tasks.start(Work::free_space, [this](Deadline& next) {
+    editor->reclaimer.free_some(next);
+    core->tell_failure();
+  }));
+  write_out.emplace(*core, *appender);  // WritePolicy decides whether it gets work
+  tasks.wake(Work::compact);
+  core->space.note();
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || core->options.delete_consumed ||
-      roll_age(core->options).count() != 0 || editor->files.pending() != 0 ||
-      editor->trimmer.has_spent() || editor->trimmer.has_deferred())
-    recorder.place->notify();
-  return {};
-}
-
-void Log::Impl::open_callbacks() {
-  CallbackAppends::Writer writer;
-  writer.append = [this](std::span<const Record> records, AppendOptions options) {
-    const bool held = std::exchange(options.ack, Ack::os) != Ack::os;
-    return append(records, options, held);
-  };
-  writer.propose = [this](std::span<const Record> records, const AppendOptions& options,
-                          SubmitHandler done) {
-    return propose(records, options, std::move(done));
-  };
-  callbacks.emplace(*core, appender->flusher(), std::move(writer), recorder.thread, in_use);
-}
-
-Result<void> Log::Impl::start_compactor() {
-  if (compactor.place || core->options.background == Background::manual) return {};
-  VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
-  compactor.place = add_task(compactor, [this]() -> Deadline {
-    Deadline next;
-    if (!guarded([&] { (void)report_failure(maintenance->compact_when_due(next, Pace::limited)); }))
-      next = std::chrono::steady_clock::now() + retry_after;
-    return next;
-  });
-  editor->sealer.on_sealed([this] { compactor.place->notify(); });
-  compactor.place->notify();
+      core->policies.roll_age().count() != 0 || editor->trimmer.has_spent() ||
+      editor->trimmer.has_deferred())
+    tasks.wake(Work::maintain);
   return {};
 }
 
@@ -352,7 +283,7 @@ Result<void> Log::set_retention(const Retention& retention) {
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
   impl_->core->policies.set_retention(retention);
-  if (impl_->recorder.place) impl_->recorder.place->notify();
+  impl_->core->tasks.wake(Work::maintain);
   return {};
 }
 
@@ -365,50 +296,35 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   VARVE_TRY(check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
-  if (changed.compaction) VARVE_TRY(impl_->start_compactor());
+  if (changed.compaction) VARVE_TRY(changed.compaction->attach({*impl_}));
   impl_->core->policies.set_compaction(std::move(changed.compaction));
-  for (const Impl::Helper* helper : {&impl_->recorder, &impl_->compactor})
-    if (helper->place) helper->place->notify();
+  impl_->core->tasks.wake(Work::maintain);
+  impl_->core->tasks.wake(Work::compact);
   return {};
 }
 
 Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options,
-                                    const JournalStore* journal) {
+                                    const OpenJournal* journal) {
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage, journal));
   storage = view.storage;
   journal_damage = view.damage;
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*storage, options));
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*storage, options));
   report = recovered.report;
   if (journal_damage) report.lost.push_back(*journal_damage);
   core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
   follower = new_shared<Follower>(*core, view);
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
-  if (core->options.background == Background::thread)
-    core->segments.set_timer([this] { return wake_unmapper(); });
+  add_close_idle();
   return {};
 }
 
 // The timer of the segment cache. It is a task of its own, because maintenance opens segments and
 // would keep them from becoming idle. Most read-only logs read little, and never need the thread.
-bool Log::Impl::wake_unmapper() {
-  if (!here()) return false;
-  (void)guarded([&] {
-    if (unmapper.place) return;
-    auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
-    if (!thread) return;
-    unmapper.thread = *std::move(thread);
-    unmapper.place = unmapper.thread->add([this]() -> Deadline {
-      Deadline next;
-      if (!guarded(
-              [&] { next = follower ? follower->close_removed() : core->segments.close_idle(); }))
-        next = std::chrono::steady_clock::now() + retry_after;
-      return next;
-    });
+void Log::Impl::add_close_idle() {
+  core->tasks.add(Work::close_idle, [this](Deadline& next) {
+    next = follower ? follower->close_removed() : core->segments.close_idle();
   });
-  if (!unmapper.place) return false;
-  unmapper.place->notify();
-  return true;
 }
 
 Result<void> Log::Impl::close() {
@@ -417,7 +333,10 @@ Result<void> Log::Impl::close() {
   const std::lock_guard one_by_one(closing);
   if (closed_with) return *closed_with;
   const Runner::Scope closes(closer);
-  if (follower) stop_background();
+  if (follower) {
+    core->tasks.stop(Work::close_idle);
+    core->segments.close();
+  }
   // May throw std::bad_alloc: then another call goes on.
   closed_with = appender ? close_writer() : Result<void>();
   core->closed.store(true);
@@ -435,21 +354,25 @@ void Log::Impl::end() noexcept {
 }
 
 Result<void> Log::Impl::close_writer() {
-  callbacks->close();
+  features.close(CloseStep::refuse);
+  features.close(CloseStep::drain);
+  editor->reclaimer.drain();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   { const std::lock_guard in_progress(values_mutex); }
-  closed_within = works_here();
-  stop_background();
-  callbacks->run();                // submit() was accepted until the appender closed
+  closed_within = in_callback();
+  write_out.reset();
+  core->tasks.stop_before(Work::complete);
+  core->segments.close();  // Readers and Pins may keep the cache
+  features.close(CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
-  appender->free_unused_files();
-  if (JournalMember* const member = appender->flusher().member()) member->close();
+  editor->reclaimer.close();
+  if (SharedSync* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
-  if (!closed_within || callbacks->queue().handles_here()) lock.reset();
+  if (!closed_within || (queue() != nullptr && queue()->handles_here())) lock.reset();
   return report_failure(std::move(closed));
 }
 

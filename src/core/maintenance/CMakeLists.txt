@@ -1,9 +1,6 @@
 # Background maintenance: sealing, retention and compaction.
 target_sources(
   varve PRIVATE
-  cleaner.cpp
-  key_map.cpp
-  key_spill.cpp
   local_position.cpp
   log_editor.cpp
   maintenance.cpp
@@ -11,6 +8,7 @@ target_sources(
   pin_file.cpp
   prefix_trimmer.cpp
   reader_pins.cpp
+  reclaimer.cpp
   sealer.cpp
   segment_ages.cpp
   segment_prefix.cpp

@@ -1,7 +1,6 @@
 #include "maintenance/local_position.hpp"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "maintenance/reader_pins.hpp"
@@ -33,10 +32,12 @@ LocalPosition::LocalPosition(std::shared_ptr<LogCore> core, std::string_view nam
       name_(name),
       file_name_(reader_pin_file(name)),
       options_{options.expire_after},
-      ack_(options.ack) {}
-
-// Only a forked child destroys it without close(), and the thread is then its parent's.
-LocalPosition::~LocalPosition() { std::ignore = renewer_.release(); }
+      ack_(options.ack) {
+  renewer_.add(Work::maintain, [this](Deadline& /*next*/) {
+    const std::lock_guard lock(mutex_);
+    renew_if_due();
+  });
+}
 
 Result<void> LocalPosition::resume(const NamedPin& pin, Epoch epoch) {
   const std::lock_guard lock(mutex_);
@@ -68,6 +69,7 @@ Result<void> LocalPosition::move_to(Offset offset, Epoch epoch, Ack ack) {
   const auto advanced = try_advance(offset, epoch, ack);
   if (advanced.has_value() && *advanced) return {};
   slots_ = {};
+  kept_file_.reset();
   return advanced.has_value() ? rewrite(offset, epoch) : advanced.error();
 }
 
@@ -75,21 +77,20 @@ Result<void> LocalPosition::move_to(Offset offset, Epoch epoch, Ack ack) {
 Result<bool> LocalPosition::try_advance(Offset offset, Epoch epoch, Ack ack) {
   const Timestamp time = now();
   if (!can_advance(offset, epoch, time)) return false;
-  VARVE_TRY_ASSIGN(const auto file, open_unchanged());
+  VARVE_TRY_ASSIGN(auto file, open_unchanged());
   if (!file) return false;
   ReaderPin next{{name_, offset, time, latest_.pin.expire_after}, epoch.value, /*is_commit=*/true};
   const std::size_t spare = 1 - durable_slot_;
   VARVE_TRY(file->write(spare, next));
   slots_.at(spare) = next;
   latest_ = std::move(next);
-  if (passes_segment(offset)) {
-    // Release 0.4 must not find a copy below the log's start after a power loss.
-    VARVE_TRY(write_both(*file));
-  } else if (ack != Ack::os) {
+  if (ack != Ack::os || passes_segment(offset)) {  // deletion follows only what is synced
     VARVE_TRY(file->sync());
     VARVE_TRY(file->retire(durable_slot_));
     slots_.at(std::exchange(durable_slot_, spare)).reset();
   } else {
+    may_keep_file_ = may_keep_file_ || file->knows_its_name();
+    if (may_keep_file_) kept_file_ = std::move(file);
     return true;
   }
   // If the old position has expired during the sync, retention may have missed the new one.
@@ -118,9 +119,12 @@ bool LocalPosition::passes_segment(Offset offset) const {
 }
 
 // Returns nullopt if Log::pin, or another program, has changed or deleted the file.
-Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() const {
-  VARVE_TRY_ASSIGN(auto file,
-                   ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
+Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() {
+  std::optional<ReaderFile> file = std::exchange(kept_file_, std::nullopt);
+  if (!file || !file->is_named()) {
+    VARVE_TRY_ASSIGN(file,
+                     ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
+  }
   if (!file) return file;
   const auto found = file->read();
   if (!found || *found != slots_) file.reset();
@@ -163,12 +167,12 @@ Deadline LocalPosition::tend() noexcept {
   if (!lock.owns_lock()) return next;  // a commit is running
   if (closed_ || core_->closed.load()) return std::nullopt;
   (void)guarded([&] {
-    if (is_renewal_due() && !wake_renewer()) renew_if_due();
+    if (is_renewal_due() && !renewer_.wake(Work::maintain)) renew_if_due();
   });
   return next;
 }
 
-// These three need mutex_.
+// These two need mutex_.
 bool LocalPosition::is_renewal_due() const {
   const milliseconds age = age_of(durable_, now());
   const milliseconds renewal = renewal_interval(durable_.pin);
@@ -182,35 +186,18 @@ void LocalPosition::renew_if_due() {
   (void)move_to(latest_.pin.offset, Epoch{static_cast<std::uint32_t>(latest_.epoch)}, Ack::disk);
 }
 
-// An event loop must not wait for the sync, and neither must the watches of other logs.
-bool LocalPosition::wake_renewer() {
-  if (core_->options.background == Background::manual) return false;
-  if (!renewer_) {
-    auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
-    if (!thread) return false;
-    auto renewer = std::make_unique<Renewer>(Renewer{*std::move(thread)});
-    renewer->task = renewer->thread->add([this] {
-      const std::lock_guard lock(mutex_);
-      (void)guarded([&] { renew_if_due(); });
-      return Deadline();
-    });
-    renewer_ = std::move(renewer);
-  }
-  renewer_->task->notify();
-  return true;
-}
-
-// A file at rest has two equal copies, which every release reads alike.
+// A file at rest has two equal copies, so one may be damaged.
 void LocalPosition::close() noexcept {
-  std::unique_ptr<Renewer> renewer;  // waits for its task after the lock is released
-  const std::lock_guard lock(mutex_);
-  renewer = std::move(renewer_);
+  std::unique_lock lock(mutex_);
   closed_ = true;
-  if (slots_[0] == slots_[1] || core_->failure.happened()) return;
   (void)guarded([&] {
+    if (slots_[0] == slots_[1] || core_->failure.happened()) return;
     const auto file = open_unchanged();
     if (file.has_value() && *file && write_both(**file)) core_->position_moved(latest_.pin.offset);
   });
+  kept_file_.reset();
+  lock.unlock();
+  renewer_.end();
 }
 
 Timestamp LocalPosition::now() const {

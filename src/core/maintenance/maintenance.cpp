@@ -9,7 +9,6 @@
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/state/segment_times.hpp"
-#include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -22,24 +21,9 @@ Result<void> Maintenance::prepare_files() {
   const std::lock_guard lock(preparing_);
   if (core_.closed.load()) return {};  // the files may belong to another process by now
   if (core_.failure.happened()) return core_.failure.answer();
-  reserve_manifest_space();
   auto ready = appender_.make_ready();
   auto spare = appender_.prepare_spare();
   return ready ? std::move(spare) : std::move(ready);
-}
-
-// The manifest itself learns of the log's size only when a segment is sealed. A spare that was used
-// up on a full disk must also be back before appends take the space that has become free.
-void Maintenance::reserve_manifest_space() {
-  if (!space_reserved_ && core_.options.log_bytes_max == 0 && !log_.pins.has_readers() &&
-      appender_.end().next_position < VersionSet::spare_from_bytes)
-    return;
-  const auto spare = core_.storage->stat(manifest_spare_name);
-  if (space_reserved_ && spare && spare->size != 0) return;
-  // No file is created in a directory that is being removed.
-  if (!core_.storage->stat(manifest_name)) return;
-  log_.versions.reserve_space();
-  space_reserved_ = true;
 }
 
 Result<void> Maintenance::run(Deadline& next) {
@@ -55,23 +39,18 @@ Result<void> Maintenance::run(Deadline& next) {
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
   note(log_.trimmer.continue_deferred(next));
-  if (const auto dropped = log_.trimmer.drop_oldest(); !dropped.has_value()) note(dropped.error());
+  const bool ahead =
+      core_.options.drop_oldest && core_.tasks.has_threads() && appender_.will_roll();
+  if (const auto dropped = log_.trimmer.drop_oldest(ahead); !dropped.has_value())
+    note(dropped.error());
   note(log_.drop_commits(next));
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
       (log_.trimmer.is_held() || log_.trimmer.has_deferred() || core_.options.delete_consumed))
     be_called_in(next, Room::poll_interval);
   note(sync_when_due(next));
-  remove_when_due(next);
   look_for_disk_space(next);
   return report("housekeeping", std::move(done), run_failed_);
-}
-
-void Maintenance::free_space(Deadline& next) {
-  const std::lock_guard lock(freeing_);
-  if (core_.closed.load()) return;  // the files may belong to another process by now
-  core_.free_files.free_some(next);
-  if (!core_.failure.happened()) appender_.expire_old_bytes(next);
 }
 
 // Returns `result`. A lasting error is reported once, but Errc::no_space every time.
@@ -130,19 +109,6 @@ Result<void> Maintenance::sync_when_due(Deadline& next) {
   return synced;
 }
 
-// Deletes files for at most a quarter of the time, unless the log drops them faster than that.
-void Maintenance::remove_when_due(Deadline& next) {
-  const auto begin = Steady::now();
-  if (core_.options.background == Background::thread && begin < next_removal_.load()) {
-    if (log_.files.pending() != 0) be_called_at(next, next_removal_.load());
-    return;
-  }
-  const std::size_t left = log_.files.remove_some();
-  const auto end = Steady::now();
-  next_removal_ = left > removals_max ? end : end + 3 * (end - begin);
-  if (left != 0) be_called_at(next, next_removal_.load());
-}
-
 // For Log::watch_room and append_async, which do not try the append again themselves.
 void Maintenance::look_for_disk_space(Deadline& next) {
   Room& room = core_.room;
@@ -162,21 +128,10 @@ void Maintenance::look_for_disk_space(Deadline& next) {
     const auto reserved = appender_.reserve_append(wanted);
     return reserved || reserved.error() != Errc::no_space;  // the append reports other errors
   };
-  if (!room.is_log_full() && (has_space() || (make_room() && has_space())))
+  if (!room.is_log_full() && (has_space() || (log_.reclaimer.free_now() && has_space())))
     room.note_disk_free();
   else
     be_called_in(next, Room::poll_interval);
-}
-
-Result<void> Maintenance::compact_when_due(Deadline& next, Pace pace) {
-  VARVE_TRY(log_.cleaner.compact_when_due(next, pace));
-  if (!core_.room.is_log_full() || !core_.policies.compacts() || core_.closed.load()) return {};
-  // A full log still takes tombstones. They count once they are sealed, and wake nothing.
-  be_called_in(next, Room::poll_interval);
-  const Filling filling = appender_.filling();
-  if (!filling.segment || core_.cleaned.load() < filling.segment->base_offset()) return {};
-  VARVE_TRY(log_.sealer.roll_and_seal());
-  return log_.cleaner.compact_when_due(next, pace);
 }
 
 bool Maintenance::trim_now() {
@@ -185,35 +140,12 @@ bool Maintenance::trim_now() {
   (void)log_.trimmer.apply_retention(ignored);
   (void)log_.trimmer.continue_deferred(ignored);
   const bool has_dropped = log_.trimmer.drop_oldest().value_or(false);
-  log_.files.remove_all();
+  log_.reclaimer.remove_dropped();
+  Feature* const compaction = features_.find(Slot::compaction);
   if (core_.room.is_log_full() && core_.options.background == Background::manual &&
-      !core_.replicated && !log_.cleaner.runs_here())
-    (void)compact_when_due(ignored, Pace::free);
+      !core_.replicated && compaction != nullptr && !compaction->runs_here())
+    (void)compaction->tick();
   return has_dropped;
-}
-
-// Also deletes the active segment, which may be all that the log has on a small disk.
-bool Maintenance::delete_consumed_now() {
-  if (!core_.options.delete_consumed) return false;
-  const std::uint64_t start = core_.marks.start.load();
-  const SegmentMeta active = appender_.active_meta();
-  if (active.base_offset < active.end_offset && log_.trimmer.is_consumed(active.end_offset))
-    (void)log_.sealer.seal_all();
-  trim_now();
-  return core_.marks.start.load() != start;
-}
-
-bool Maintenance::make_room() {
-  const bool consumed = delete_consumed_now();
-  bool removed = log_.files.remove_all() || consumed;
-  removed = core_.free_files.free_all() || removed;
-  const SegmentMeta active = appender_.active_meta();
-  const bool all_trimmed =
-      active.base_offset < active.end_offset && active.end_offset <= core_.marks.start.load();
-  if (!all_trimmed || !log_.sealer.seal_all() || !log_.trimmer.drop_spent()) return removed;
-  log_.files.remove_all();
-  core_.free_files.free_all();
-  return true;
 }
 
 void Maintenance::warn_of_clock_skew() {
@@ -228,9 +160,6 @@ void Maintenance::warn_of_clock_skew() {
     core_.events.write(events::clock_skew, age_at(log_ms, now));
 }
 
-void Maintenance::wait_for_others() {
-  log_.cleaner.wait();
-  const std::scoped_lock lock(preparing_, freeing_);
-}
+void Maintenance::wait_for_others() { const std::lock_guard lock(preparing_); }
 
 }  // namespace varve::inline v0::detail

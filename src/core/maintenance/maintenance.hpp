@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "maintenance/log_editor.hpp"
+#include "varve/detail/state/features.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
@@ -15,7 +16,8 @@ namespace varve::inline v0::detail {
 // Thread-safe. The caller holds no lock. `next` is lowered to when a function is due again.
 class Maintenance {
  public:
-  explicit Maintenance(LogEditor& log) : log_(log), core_(log.core), appender_(log.appender) {}
+  Maintenance(LogEditor& log, const Features& features)
+      : log_(log), features_(features), core_(log.core), appender_(log.appender) {}
 
   // Prepares what appends will need next: pages, and the next segment's file.
   Result<void> prepare();
@@ -25,14 +27,8 @@ class Maintenance {
     return prepare_failed_.load() && !core_.failure.happened() && !core_.closed.load();
   }
 
-  // Rolls, seals, trims, syncs and deletes files, as far as each is due.
+  // Rolls, seals, trims and syncs, as far as each is due.
   Result<void> run(Deadline& next);
-
-  // Frees a step of the space that deleted records still take.
-  void free_space(Deadline& next);
-
-  // Runs a compaction pass if one is due. With Pace::limited that may take very long.
-  Result<void> compact_when_due(Deadline& next, Pace pace);
 
   // For a full log: applies retention and deferred trims on the calling thread, so that no append
   // is refused only because the background is behind. Errors are left for run() to report. With
@@ -40,39 +36,31 @@ class Maintenance {
   // Options::drop_oldest has made room, which other threads may have used since.
   bool trim_now();
 
-  // For a full disk: deletes at once what was truncated or consumed. Returns whether there was any.
-  bool make_room();
-
   // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
   void warn_of_clock_skew();
 
-  // For a closed log: waits until no thread of the application compacts it or prepares its files.
+  // For a closed log: waits until no thread of the application works on its files.
   void wait_for_others();
 
  private:
   using Steady = std::chrono::steady_clock;
 
   Result<void> prepare_files();
-  void reserve_manifest_space();
   Result<void> roll_when_old(Deadline& next);
   Result<void> sync_when_due(Deadline& next);
-  void remove_when_due(Deadline& next);
   void look_for_disk_space(Deadline& next);
-  bool delete_consumed_now();
   Result<void> report(std::string_view task, Result<void> result, std::atomic<bool>& failed);
 
   LogEditor& log_;
+  const Features& features_;
   LogCore& core_;
   Appender& appender_;
   std::mutex preparing_;
-  std::mutex freeing_;
-  bool space_reserved_ = false;  // under preparing_
   // Each is set from the first report of a failure until the task succeeds again.
   std::atomic<bool> prepare_failed_{false};
   std::atomic<bool> run_failed_{false};
   std::atomic<bool> clock_skewed_{false};
   std::atomic<Steady::time_point> last_sync_{Steady::now()};
-  std::atomic<Steady::time_point> next_removal_{};
 };
 
 }  // namespace varve::inline v0::detail

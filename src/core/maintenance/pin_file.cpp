@@ -30,7 +30,7 @@ constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
 constexpr std::size_t reader_slot_bytes = 4096;
 constexpr std::uint32_t commit_revision = 1;
-// Replaces the first byte of the magic, so that earlier releases skip the copy.
+// Replaces the first byte of the magic, so that the copy is no longer valid.
 constexpr std::array retired_mark{std::byte{'v'}};
 
 struct PinCopy {
@@ -215,6 +215,7 @@ Result<PinList> PinFile::recover() {
   MediumSource disk(*file, std::string(pins_name), size);
   VARVE_TRY_ASSIGN(const Bytes content, disk.at({0}, size));
   VARVE_TRY_ASSIGN(PinCopies found, decode_pin_file(content.first(size), log_));
+  if (!is_marked) (void)file->allocate(size);  // a copy of the file may have holes or shared blocks
   generation_ = found.latest.generation;
   valid_slot_ = found.slot;
   slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;
@@ -357,13 +358,14 @@ Result<ReaderSlots> ReaderFile::decode(Bytes content) const {
 }
 
 Result<ReaderSlots> ReaderFile::read() const {
-  std::vector<std::byte> content(2 * reader_slot_bytes);
+  std::array<std::byte, 2 * reader_slot_bytes> content;
   // One read can overlap the writes of both copies, so damage counts only if it persists.
   for (int attempt = 1; attempt <= attempts_beside_writer; ++attempt) {
     VARVE_TRY_ASSIGN(const std::size_t size, file_->read_at({0}, content));
     if (attempt == attempts_beside_writer)
       for (const std::size_t position : {std::size_t{0}, reader_slot_bytes})
-        if (content[position] == retired_mark[0]) content[position] = std::byte{'V'};
+        if (position < size && content[position] == retired_mark[0])
+          content[position] = std::byte{'V'};
     VARVE_TRY_ASSIGN(ReaderSlots slots, decode(Bytes(content).first(size)));
     if (slots[0] || slots[1]) return slots;
   }

@@ -18,9 +18,9 @@ bool has_writer(const std::vector<RolledSegment>& rolled, const RolledSegment& w
 
 }  // namespace
 
-Result<void> Sealer::seal_rolled(bool frees_space) {
+Result<void> Sealer::seal_rolled() {
   std::optional<Synced> synced;
-  const Result<Changes> changes = sync_and_commit(frees_space, synced);
+  const Result<Changes> changes = sync_and_commit(synced);
   appender_.flusher().tell(synced);
   if (!changes) return changes.error();
   report(*changes);
@@ -28,7 +28,7 @@ Result<void> Sealer::seal_rolled(bool frees_space) {
 }
 
 // The disk is waited for outside the change lock, so another thread may seal some segments first.
-Result<Changes> Sealer::sync_and_commit(bool frees_space, std::optional<Synced>& synced) {
+Result<Changes> Sealer::sync_and_commit(std::optional<Synced>& synced) {
   const auto leave = [](Sealer* self) {
     --self->sealing_;
     self->sealed_.notify_all();
@@ -48,10 +48,8 @@ Result<Changes> Sealer::sync_and_commit(bool frees_space, std::optional<Synced>&
   VersionEdit edit = seal_rolled_edit(*version, count, appender_.unrecorded_after(count),
                                       appender_.end().append_time_ms);
   edit.epoch = appender_.epoch().value;
-  edit.frees_space = frees_space;
   VARVE_TRY_ASSIGN(Changes changes, versions_.commit(edit));
   sealed_.notify_all();
-  // Indexes are optional, and must not take the space that the manifest needs.
   for (const RolledSegment& one : edit.sealed)
     if (!write_index(*one.writer, one.meta)) break;
   drop_old_cache();
@@ -126,14 +124,14 @@ Result<Offset> Sealer::roll_and_seal() {
   if (const Filling filling = appender_.filling(); filling.segment)
     VARVE_TRY(roll(*filling.segment));
   VARVE_TRY(seal_rolled());
-  appender_.wake_maintenance();
+  core_.tasks.wake(Work::maintain);
   const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   return Offset{sealed.empty() ? core_.marks.start.load() : sealed.back().end_offset};
 }
 
 void Sealer::finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const {
   for (const auto& [meta, writer] : unrecorded) {
-    if (!has_segment(changes.sealed, meta.id)) continue;  // FreeFiles frees the others
+    if (!has_segment(changes.sealed, meta.id)) continue;  // DiskSpace frees the others
     writer->release_rest();
     (void)write_index(*writer, meta);
   }
@@ -199,21 +197,11 @@ void Sealer::drop_old_cache() {
 
 void Sealer::report(const Changes& changes) {
   for (const SegmentMeta& meta : changes.sealed) {
-    wake_compaction();
+    core_.tasks.wake(Work::compact);
     core_.tell([&](Observer& observer) { observer.on_rolled(meta.info()); });
   }
   for (const SegmentMeta& meta : changes.removed)
     core_.tell([&](Observer& observer) { observer.on_removed(meta.info()); });
-}
-
-void Sealer::on_sealed(std::function<void()> call) {
-  const std::lock_guard lock(listener_mutex_);
-  listener_ = std::move(call);
-}
-
-void Sealer::wake_compaction() {
-  const std::lock_guard lock(listener_mutex_);
-  if (listener_) listener_();
 }
 
 }  // namespace varve::inline v0::detail

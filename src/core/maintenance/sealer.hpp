@@ -4,8 +4,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -30,8 +28,8 @@ class Sealer {
         appender_(appender),
         cached_from_(appender.end().next_position) {}
 
-  // Seals the segments that were rolled before the call. See VersionEdit::frees_space.
-  Result<void> seal_rolled(bool frees_space = false);
+  // Seals the segments that were rolled before the call.
+  Result<void> seal_rolled();
 
   // Also seals the active segment. Unlike a roll, that blocks appends for a sync, but needs no
   // space for the next segment.
@@ -63,15 +61,11 @@ class Sealer {
   // were `unrecorded`, and writes the indexes of those that it has sealed.
   void finish(const std::vector<RolledSegment>& unrecorded, const Changes& changes) const;
 
-  // Tells the observers and on_sealed() of the sealed and removed segments.
+  // Tells the observers of the sealed and removed segments, and wakes compaction.
   void report(const Changes& changes);
 
-  // Sets what is called when there may be more to compact. It must not call back.
-  void on_sealed(std::function<void()> call);
-  void wake_compaction();
-
  private:
-  Result<Changes> sync_and_commit(bool frees_space, std::optional<Synced>& synced);
+  Result<Changes> sync_and_commit(std::optional<Synced>& synced);
   Result<std::vector<RolledSegment>> write_out_rolled();
   Result<void> write_index(const SegmentWriter& writer, const SegmentMeta& meta) const;
   Result<void> mark_clean() VARVE_REQUIRES(versions_.locks.change);
@@ -84,8 +78,6 @@ class Sealer {
   EventCount sealed_;
   // The page cache was dropped up to this position in the log.
   std::uint64_t cached_from_ VARVE_GUARDED_BY(versions_.locks.change);
-  std::mutex listener_mutex_;
-  std::function<void()> listener_;
 };
 
 }  // namespace varve::inline v0::detail

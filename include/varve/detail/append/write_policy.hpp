@@ -47,10 +47,10 @@ class WritePolicy {
   static constexpr std::uint64_t large_sync_bytes = 128u << 10;
 
   // The log's files are synced up to `position`.
-  WritePolicy(const Options& options, std::uint64_t position) noexcept
+  WritePolicy(const Options& options, bool has_journal, std::uint64_t position) noexcept
       : segment_bytes_(options.segment_bytes),
         reserve_bytes_(options.reserve_bytes),
-        has_journal_(options.journal != nullptr),
+        has_journal_(has_journal),
         has_sync_policy_(options.sync.every_bytes != 0 || options.sync.every.count() > 0),
         synced_(position) {}
 
@@ -63,7 +63,7 @@ class WritePolicy {
   }
 
   // The log was truncated, and its files are synced up to its new end.
-  void restart_at(std::uint64_t position) noexcept { synced_ = position; }
+  void move_end(std::uint64_t position) noexcept { synced_ = position; }
 
   // For an append that ends at `end`. `journaled`: its sync will go to a journal.
   // `is_reused`: it overwrites an earlier segment, so its blocks need no zeros.
@@ -158,7 +158,7 @@ class WritePolicy {
     const std::uint64_t ahead = limit_ahead(ahead_bytes);
     return {.way = WriteWay::stream,
             .pages = {large_page_bytes, large_page_bytes},
-            .first_pages = {medium_page_bytes, all_reserved, /*keeps_old_pages=*/true},
+            .first_pages = {medium_page_bytes, all_reserved},
             .written_bytes_min = ~std::uint64_t{0},
             .ahead_bytes_min = ahead * 3 / 4,
             .ahead_bytes = ahead};

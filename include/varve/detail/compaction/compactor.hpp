@@ -26,6 +26,7 @@
 #include "varve/detail/state/segment_times.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/store.hpp"
+#include "varve/detail/version/rewritten.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
 #include "varve/result.hpp"
@@ -36,26 +37,6 @@ enum class Pace : std::uint8_t {
   free,
   limited,  // to Compaction::bytes_per_second
 };
-
-// A segment that was written to take the place of others. Its file is durable, under
-// compact_name().
-struct Rewritten {
-  SegmentMeta meta{};
-  std::vector<SegmentMeta> replaced{};
-  std::unique_ptr<GrowingIndex> index{};
-  std::uint64_t compared_offset = 0;  // records below it have superseded those that it lacks
-};
-
-// The header of a new compacted segment.
-inline SegmentHeader compacted_header(const LogCore& core, std::int64_t created_ms) {
-  Environment* const environment = core.options.environment.get();
-  SegmentHeader header;
-  header.log = core.log;
-  header.id = compacted_id | random_bits(environment);
-  header.salt = random_bits(environment);
-  header.created_ms = created_ms;
-  return header;
-}
 
 inline Error suspended_for_image() {
   return {std::make_error_code(std::errc::device_or_resource_busy),
@@ -166,6 +147,7 @@ class Compactor {
 
   std::optional<KeySpill> spill_{};  // instead of the map
   std::optional<KeyMap> map_{};
+  HashedRecords hashed_{};
   std::uint64_t map_end_ = 0;  // it knows the keys of [cleaned_, map_end_)
   std::vector<Plan> plans_{};
   std::vector<Group> groups_{};
@@ -265,13 +247,13 @@ inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& 
   if (judge_.is_discarded(*plain)) return true;
   VARVE_TRY_ASSIGN(const auto held, judge_.records_of(*plain, meta));
   if (!held) return false;
-  Bytes left = held->records();
-  RecordView record;
+  hashed_.start(*held, map_ ? &*map_ : nullptr);
   for (std::uint32_t i = 0; i < frame.count; ++i) {
-    if (!decode_record(left, held->base_time_ms(), record)) return false;
-    const std::uint64_t offset = held->offset_of(i);
-    if (offset < from || !record.key) continue;
-    if (spill_ ? spill_->put(*record.key, offset) : map_->put(*record.key, offset)) continue;
+    const HashedRecord* const record = hashed_.next();
+    if (record == nullptr) return false;
+    const std::uint64_t offset = record->view.offset.value;
+    if (offset < from || !record->view.key) continue;
+    if (spill_ ? spill_->put(*record->view.key, offset) : map_->put(record->key, offset)) continue;
     left_out = offset;
     return false;
   }
@@ -464,7 +446,7 @@ inline void Compactor::form_groups() {
 inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   const SegmentMeta& first = sealed_[group.first];
   const SegmentMeta& last = sealed_[group.last - 1];
-  const SegmentHeader header = compacted_header(core_, time_.now_ms);
+  const SegmentHeader header = compacted_header(core_.log, core_.options, time_.now_ms);
 
   Rewritten made;
   made.index = std::make_unique<GrowingIndex>(core_.options.index_interval_bytes);

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "varve/detail/base/assert.hpp"
-#include "varve/detail/journal/ring_scan.hpp"
 #include "varve/detail/journal/round_buffer.hpp"
+#include "varve/detail/replay/ring_scan.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -153,6 +153,18 @@ class RingWriter {
     return {};
   }
 
+  // For closing, after a trim: frees all space but that of the active file's rounds.
+  Result<void> shrink() {
+    if (!has_free_file() || has_unsynced_round_) return {};
+    VARVE_TRY(files_.file(active_).resize(space_[active_].end));
+    VARVE_TRY(sync(active_));  // before an empty free file says that all is erased
+    VARVE_TRY(files_.file(1 - active_).resize(0));
+    return sync(1 - active_);
+  }
+  // These two are for a resumed ring before its first write-back. A commit reserves the active file.
+  bool is_shrunk() const noexcept { return has_free_file() && space_[1 - active_].allocated == 0; }
+  Result<void> reserve_free_file() { return allocate(1 - active_, reserve_bytes_); }
+
  private:
   struct Point {
     std::uint64_t sequence = 0;
@@ -203,6 +215,7 @@ class RingWriter {
     start_ = {last.start, found.offsets.begin.value};
     for (const std::uint32_t file : {0u, 1u}) {
       VARVE_TRY_ASSIGN(const std::uint64_t size, files_.file(file).size());
+      (void)files_.file(file).allocate(size);  // a copy of the file may have holes or shared blocks
       space_[file] = {found.end_in[file], size, found.end_in[file], size};
     }
     return {};

@@ -15,6 +15,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/detail/store/store.hpp"
@@ -75,7 +76,8 @@ inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest,
         **file, {last.end_position},
         {last.end_offset, last.end_sequence, manifest.append_time_ms, manifest.epoch(), 0},
         old_end));
-    (void)storage.remove(index_name({last.base_offset}));  // of what was there before
+    // If a power loss brought it back, it would pass for that of other entries with the same end.
+    if (storage.remove(index_name({last.base_offset}))) VARVE_TRY(storage.sync_names());
     end_offset = last.end_offset;
   }
   manifest.truncating = false;
@@ -87,7 +89,7 @@ inline Result<void> finish_truncation(StorageBackend& storage, Manifest& manifes
   VARVE_TRY(storage.sync_names());
   VARVE_TRY(truncate_files(storage, manifest));
   ++manifest.generation;
-  return store_in_any_room(storage, manifest);
+  return commit_manifest(storage, manifest);
 }
 
 }  // namespace varve::inline v0::detail

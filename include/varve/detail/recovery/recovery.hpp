@@ -17,6 +17,7 @@
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/damage.hpp"
@@ -40,8 +41,9 @@ struct Recovered {
   std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
   // Reading: those before it that the manifest does not know as sealed.
   std::vector<TailSegment> sealed_tail{};
-  bool was_idle = false;        // writing: `active` ends in a header that proves it durable
-  bool has_value_file = false;  // writing
+  bool was_idle = false;           // writing: `active` ends in a header that proves it durable
+  bool has_value_file = false;     // writing
+  bool has_durable_names = false;  // writing: see ManifestFiles
 };
 
 // Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
@@ -55,14 +57,21 @@ Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& op
                                       std::uint64_t resumable_lease);
 
 // The same for reading only: changes nothing, and goes on in the face of damage.
-Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options);
+Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options,
+                                      TailCheck check = TailCheck::records);
+
+// The same for a caller that verifies the records when it reads them. A running writer leaves no
+// torn frame, so its headers tell the end. It must have run before the manifest is read.
+inline Result<Recovered> recover_for_following(StorageBackend& storage, const Options& options) {
+  return recover_for_reading(
+      storage, options, storage.has_running_writer() ? TailCheck::headers : TailCheck::records);
+}
 
 inline Manifest new_manifest(const Options& options) {
   Manifest manifest;
   manifest.log = {random_bits(options.environment.get()), random_bits(options.environment.get())};
   manifest.clean = true;
-  // A replica's next manifest changes two flags. Counting both keeps its files byte for byte those
-  // of releases that stored a manifest for each.
+  // A replica's next manifest changes two flags. The format counts a generation for each.
   if (options.replicator) ++manifest.generation;
   manifest.start_offset = manifest.next_offset = options.first_offset.value;
   manifest.epochs = {{1, options.first_offset.value}};
@@ -134,13 +143,14 @@ inline Result<Structure> look_at(StorageBackend& storage) {
 }
 
 inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure,
-                                    const Options& options,
-                                    SurveyFor purpose = SurveyFor::reading) {
+                                    const Options& options, SurveyFor purpose,
+                                    TailCheck check = TailCheck::records) {
   const Inventory& inventory = structure.inventory;
   structure.manifest.take_as_cut();
   VARVE_TRY(check_manifest(storage, structure.exists ? &structure.manifest : nullptr, inventory));
   if (!structure.exists) return no_log(storage, inventory, "there is no log here");
-  VARVE_TRY_ASSIGN(Survey found, survey(storage, structure.manifest, inventory, options, purpose));
+  VARVE_TRY_ASSIGN(Survey found,
+                   survey(storage, structure.manifest, inventory, options, purpose, check));
 
   Recovered recovered;
   recovered.report = report_of(found);
@@ -168,14 +178,16 @@ inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure
   return recovered;
 }
 
-inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options) {
+inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options,
+                                             TailCheck check) {
   VARVE_TRY_ASSIGN(Structure structure, look_at(storage));
   // A change by a writer meanwhile looks like damage. So damage counts only if it is found twice
   // with nothing changed in between.
   std::optional<std::uint64_t> end_before;
   for (int attempt = 1;; ++attempt) {
-    auto recovered = recover_as(storage, structure, options);
+    auto recovered = recover_as(storage, structure, options, SurveyFor::reading, check);
     if (recovered && recovered->report.lost.empty()) return recovered;
+    check = TailCheck::records;  // a report of damage lists all of it
     VARVE_TRY_ASSIGN(Structure now, look_at(storage));
     const std::uint64_t end = recovered ? recovered->end.next_position : 0;
     if (attempt == attempts_beside_writer || (now == structure && end_before == end))
@@ -194,6 +206,7 @@ inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
   VARVE_TRY_ASSIGN(const Structure structure, look_at(storage));
   if (structure.manifest.generation != generation) return std::optional<std::uint64_t>();
   const auto synced = recover_as(storage, structure, options, SurveyFor::syncing);
+  if (synced) VARVE_TRY(sync_manifest(storage));
   VARVE_TRY(storage.sync_names());
   VARVE_TRY_ASSIGN(const Structure now, look_at(storage));
   if (now != structure) return std::optional<std::uint64_t>();
@@ -206,7 +219,9 @@ inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
 inline Result<Recovered> create_log(StorageBackend& storage, const Options& options) {
   Recovered recovered;
   recovered.manifest = new_manifest(options);
+  VARVE_TRY(storage.open(manifest_spare_name, OpenMode::create));  // one sync serves both names
   VARVE_TRY(store_manifest(storage, recovered.manifest));
+  recovered.has_durable_names = true;
   recovered.end.next_offset = recovered.durable_offset = recovered.manifest.next_offset;
   return recovered;
 }
@@ -284,25 +299,22 @@ inline void tidy(StorageBackend& storage, const LogId& log, const TailSegment& s
                     {log, segment.meta.id, segment.meta.end_position});
 }
 
-// Stores what recovery made of a log. Whatever filled the disk, there may be room that was reserved
-// after the ends of its segments.
-inline Result<void> store_recovered(StorageBackend& storage, const Manifest& manifest,
+// Stores what recovery made of a log. That of an earlier release may have no room for its manifest,
+// but some that was reserved after the ends of its segments.
+inline Result<void> store_recovered(StorageBackend& storage, Manifest& manifest,
                                     const std::vector<TailSegment>& tail) {
-  return store_in_any_room(storage, manifest, [&] {
-    auto stored = store_manifest(storage, manifest);
-    if (stored || stored.error() != Errc::no_space) return stored;
-    for (const TailSegment& segment : tail) {
-      const std::uint64_t end = whole_pages(used_end(segment).value + frame_header_bytes);
-      const bool blank_after =
-          !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
-      if (end >= segment.file_size) continue;
-      if (segment.file->header.is_reused())
-        (void)segment.file->file->erase({end}, {segment.file_size});
-      else if (blank_after)
-        segment.file->file->release({end}, {segment.file_size});
-    }
-    return store_manifest(storage, manifest);
-  });
+  auto stored = commit_manifest(storage, manifest);
+  if (stored || stored.error() != Errc::no_space) return stored;
+  for (const TailSegment& segment : tail) {
+    const std::uint64_t end = whole_pages(used_end(segment).value + frame_header_bytes);
+    const bool blank_after = !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
+    if (end >= segment.file_size) continue;
+    if (segment.file->header.is_reused())
+      (void)segment.file->file->erase({end}, {segment.file_size});
+    else if (blank_after)
+      segment.file->file->release({end}, {segment.file_size});
+  }
+  return commit_manifest(storage, manifest);
 }
 
 // Whether a compacted segment took the place of that one, and is not there.
@@ -330,8 +342,7 @@ inline std::vector<DroppedSegment> removed_by_opening(StorageBackend& storage,
 // Those of segments that are gone, and what was never finished.
 inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manifest,
                                  const Inventory& inventory) {
-  for (const std::uint64_t base_offset : inventory.unfinished_indexes)
-    (void)storage.remove(offset_name({base_offset}, index_new_suffix));
+  for (const std::string& name : inventory.unfinished) (void)storage.remove(name);
   for (const std::uint64_t base_offset : inventory.indexes)
     if (!manifest.lists(base_offset)) (void)storage.remove(index_name({base_offset}));
 }
@@ -412,9 +423,9 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
     sealed.pop_back();
   } else {
     VARVE_TRY(store_recovered(storage, recovered.manifest, found.tail));
+    recovered.has_durable_names = true;
   }
   for (const TailSegment* segment : sealed) tidy(storage, recovered.manifest.log, *segment);
-  remove_stray_indexes(storage, recovered.manifest, found.inventory);
   recovered.end.segment_id = recovered.end.segment_end = 0;
   if (!recovered.manifest.segments.empty()) {
     const SegmentMeta& last = recovered.manifest.segments.back();
@@ -452,7 +463,7 @@ inline Result<void> adopt_copy(StorageBackend& storage, Manifest& manifest,
     manifest.begin_epoch(epoch_of_copy(manifest.epoch(), random), manifest.next_offset);
   manifest.is_copy = false;
   ++manifest.generation;
-  return store_in_any_room(storage, manifest);
+  return commit_manifest(storage, manifest);
 }
 
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
@@ -482,8 +493,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
                                     "refuses a torn tail; open once with Recovery::drop_torn_tail");
   }
   VARVE_TRY(name_all_compacted(storage, *manifest, found.inventory));
-  // Before recovery needs space for a manifest. Those beside a damaged one may be of use to
-  // salvage.
+  // Those beside a damaged one may be of use to salvage.
   if (!found.checkpoint_damage)
     VARVE_TRY(remove_unlisted_checkpoints(storage, *manifest, found.inventory.checkpoints));
 
@@ -499,6 +509,8 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   } else {
     VARVE_TRY(settle_tail(storage, options, found, recovered, resumable_lease));
   }
+  // A power loss can bring them back beside a clean manifest too.
+  remove_stray_indexes(storage, recovered.manifest, found.inventory);
   if (recovered.manifest.is_copy) VARVE_TRY(adopt_copy(storage, recovered.manifest, options));
   if (!recovered.manifest.dropped.empty()) {
     found.tail.clear();  // closes what is about to be removed

@@ -120,7 +120,12 @@ class SegmentCursor {
     return false;
   }
 
-  // The same for the remaining records of a frame; see Reader::next_batch().
+  // The same if the record is in the current frame. False: call advance().
+  bool advance_in_frame() noexcept {
+    return frame_.entered() && frame_.take_any(limit_, *segment_.file()->mapping);
+  }
+
+  // Like advance(), for the remaining records of a frame; see Reader::next_batch().
   Result<std::optional<BatchView>> advance_batch(std::optional<CodecId> verbatim) {
     frame_.end_run();
     if (frame_.entered() && frame_.encoded(verbatim) != nullptr) leave();  // advance() decoded it
@@ -256,13 +261,15 @@ class SegmentCursor {
     }
     if (frame_.next >= expected_) return {};
     const auto entered = frame_.enter(frame, name(), verbatim);
+    // The file may have turned to zeros since the frame was verified.
+    if (frame.header.is_compressed() && segment_.faulted()) frame_.forget_unpacked();
     return entered.has_value() ? Result<void>() : fail_frame(entered.error());
   }
 
   // Like enter_frame(), but verifies as little as it can. Leaves every unusual case to that.
   Result<void> enter_frame_after_seek() {
     if (position_ >= end_ || is_unstable()) return enter_frame();
-    const auto frame = frames().read_unverified(position_);
+    auto frame = frames().read_unverified(position_);
     if (!frame || !frame->header_valid || frame->header.base_offset != expected_ ||
         frame->header.is_control() || frame_.next < expected_)
       return enter_frame();
@@ -272,6 +279,10 @@ class SegmentCursor {
     }
     // A reader that continues is scanning, for which whole frames are faster.
     const std::uint32_t wanted = std::exchange(slice_records_, 0);
+    if (frame_.has_unpacked(*frame)) {
+      frame->state = FrameState::sealed;
+      return enter_complete(*frame, std::nullopt);
+    }
     if (!FrameSlice::is_possible(*frame) || wanted > frame->count / 2) return enter_frame();
     BlockSums& known = *segment_.file()->block_sums;
     if (frame_.enter_slice(*frame, known, wanted)) {

@@ -87,13 +87,12 @@ inline std::byte* encode_record(std::byte* out, const Record& record, const Reco
 
 // Whether `encoded` is exactly `count` headers.
 inline bool valid_headers(Bytes encoded, std::uint64_t count) noexcept {
-  for (std::uint64_t i = 0; i < count; ++i) {
-    const auto name = take_varint(encoded);
-    if (!name || !take_bytes(encoded, *name)) return false;
-    const auto value = take_varint(encoded);
-    if (!value || (*value != 0 && !take_bytes(encoded, *value - 1))) return false;
+  FieldCursor fields(encoded);
+  for (std::uint64_t i = 0; i < count && fields.good(); ++i) {
+    fields.take(fields.number());
+    if (const std::uint64_t value = fields.number(); value != 0) fields.take(value - 1);
   }
-  return encoded.empty();
+  return fields.good() && fields.rest().empty();
 }
 
 // What most records are: no headers, no time of its own, sizes below 16 KiB, not at the very end of
@@ -137,45 +136,42 @@ inline bool decode_plain_record(Bytes& in, RecordView& record) noexcept {
   return true;
 }
 
-// Takes a record off the front of `in` and fills what the bytes say of it; offset, epoch and append
-// time are the frame's to tell. False if the bytes are no record; nothing is allocated.
-inline bool decode_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
-  if (decode_plain_record(in, record)) {
-    record.timestamp = Timestamp(std::chrono::milliseconds(frame_time_ms));
-    record.headers = {};
-    return true;
-  }
+// Like decode_record(), without its shortcut for plain records.
+inline bool decode_any_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
   if (in.empty()) return false;
   const auto attributes = static_cast<unsigned>(in[0]);
   if ((attributes & ~all_attributes) != 0) return false;
-  in = in.subspan(1);
+  const auto has = [attributes](unsigned attribute) { return (attributes & attribute) != 0; };
+  FieldCursor fields(in.subspan(1));
+  auto time_ms = static_cast<std::uint64_t>(frame_time_ms);
+  if (has(has_timestamp)) time_ms += static_cast<std::uint64_t>(unzigzag(fields.number()));
+  const std::uint64_t key_size = has(has_key) ? fields.number() : 0;
+  const std::uint64_t value_size = has(has_value) ? fields.number() : 0;
+  const std::uint64_t header_count = has(has_headers) ? fields.number() : 0;
+  const std::uint64_t header_bytes = has(has_headers) ? fields.number() : 0;
 
-  std::int64_t time_ms = frame_time_ms;
-  if ((attributes & has_timestamp) != 0) {
-    const auto delta = take_varint(in);
-    if (!delta) return false;
-    time_ms = static_cast<std::int64_t>(static_cast<std::uint64_t>(frame_time_ms) +
-                                        static_cast<std::uint64_t>(unzigzag(*delta)));
-  }
-  std::optional<std::uint64_t> key_size, value_size, header_count, header_bytes;
-  if ((attributes & has_key) != 0 && !(key_size = take_varint(in))) return false;
-  if ((attributes & has_value) != 0 && !(value_size = take_varint(in))) return false;
-  if ((attributes & has_headers) != 0) {
-    if (!(header_count = take_varint(in)) || !(header_bytes = take_varint(in))) return false;
-    if (*header_count == 0 || *header_count > *header_bytes) return false;
-  }
-
-  record.timestamp = Timestamp(std::chrono::milliseconds(time_ms));
+  record.timestamp = Timestamp(std::chrono::milliseconds(static_cast<std::int64_t>(time_ms)));
   record.key.reset();
   record.value.reset();
   record.headers = {};
-  if (key_size && !(record.key = take_bytes(in, *key_size))) return false;
-  if (value_size && !(record.value = take_bytes(in, *value_size))) return false;
-  if (header_count) {
-    const auto headers = take_bytes(in, *header_bytes);
-    if (!headers || !valid_headers(*headers, *header_count)) return false;
-    record.headers = HeadersView(static_cast<std::uint32_t>(*header_count), *headers);
+  if (has(has_key)) record.key.emplace(fields.take(key_size));
+  if (has(has_value)) record.value.emplace(fields.take(value_size));
+  if (has(has_headers)) {
+    const Bytes headers = fields.take(header_bytes);
+    if (header_count == 0 || !valid_headers(headers, header_count)) return false;
+    record.headers = HeadersView(static_cast<std::uint32_t>(header_count), headers);
   }
+  if (!fields.good()) return false;
+  in = fields.rest();
+  return true;
+}
+
+// Takes a record off the front of `in` and fills what the bytes say of it; offset, epoch and append
+// time are the frame's to tell. False, and `in` unchanged, if the bytes are no record.
+inline bool decode_record(Bytes& in, std::int64_t frame_time_ms, RecordView& record) noexcept {
+  if (!decode_plain_record(in, record)) return decode_any_record(in, frame_time_ms, record);
+  record.timestamp = Timestamp(std::chrono::milliseconds(frame_time_ms));
+  record.headers = {};
   return true;
 }
 
@@ -184,7 +180,7 @@ inline std::optional<std::int64_t> skip_record(Bytes& in, std::int64_t frame_tim
   RecordView plain;  // one that nobody else sees is never stored, for half the price
   if (decode_plain_record(in, plain)) return frame_time_ms;
   RecordView record;
-  if (!decode_record(in, frame_time_ms, record)) return std::nullopt;
+  if (!decode_any_record(in, frame_time_ms, record)) return std::nullopt;
   return record.timestamp.time_since_epoch().count();
 }
 

@@ -56,7 +56,6 @@ inline VersionEdit trim_edit(const LogVersion& version, std::uint64_t start, std
   std::erase_if(edit.removed, [&](const SegmentMeta& one) {
     return one.end_offset > std::min(*edit.start, limit);
   });
-  edit.frees_space = true;
   return edit;
 }
 
@@ -82,7 +81,7 @@ inline VersionEdit keep_segments_edit(const LogVersion& version, const PausedEnd
   edit.end = paused.end;
   edit.end->segment_id = edit.end->segment_end = 0;
   if (count > 0) edit.end = end_after(all[count - 1], paused.end.append_time_ms);
-  edit.moves_end = edit.frees_space = true;
+  edit.moves_end = true;
   return edit;
 }
 
@@ -117,9 +116,8 @@ inline VersionEdit truncate_edit(const LogVersion& version, const PausedEnd& pau
 }
 
 // Removes all records, and continues at `start` with that checkpoint.
-inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paused,
-                                std::uint64_t start,
-                                const std::optional<CheckpointMeta>& checkpoint) {
+inline VersionEdit skip_edit(const LogVersion& version, const PausedEnd& paused,
+                             std::uint64_t start, const std::optional<CheckpointMeta>& checkpoint) {
   VersionEdit edit = keep_segments_edit(version, paused, 0);
   edit.start = edit.end->next_offset = start;
   // Sequence 0 says that the log begins where it was created; see replay_start().
@@ -129,9 +127,9 @@ inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paus
 }
 
 // Removes all records, and begins a new epoch at `start`, which may have been used before.
-inline VersionEdit reuse_offsets_edit(const LogVersion& version, const PausedEnd& paused,
-                                      std::uint64_t start) {
-  VersionEdit edit = restart_edit(version, paused, start, version.facts->checkpoint);
+inline VersionEdit restart_edit(const LogVersion& version, const PausedEnd& paused,
+                                std::uint64_t start) {
+  VersionEdit edit = skip_edit(version, paused, start, version.facts->checkpoint);
   edit.epoch = paused.epoch + 1;
   edit.keeps_epoch = true;
   return edit;
@@ -158,7 +156,7 @@ inline VersionEdit cut_edit(const LogVersion& version, const PausedEnd& paused,
 inline VersionEdit reset_edit(const LogVersion& version, const PausedEnd& paused,
                               std::uint64_t start, const std::optional<CheckpointMeta>& checkpoint,
                               std::vector<SegmentMeta> segments, const LogEnd& end) {
-  VersionEdit edit = restart_edit(version, paused, start, checkpoint);
+  VersionEdit edit = skip_edit(version, paused, start, checkpoint);
   edit.added = std::move(segments);
   edit.end = end;
   edit.prefix = PrefixEnd{};

@@ -67,8 +67,6 @@ struct VersionEdit : FactsEdit {
   bool keeps_epoch = false;
   // With keeps_epoch: this many of the latest epochs stay, even if the start has passed them.
   std::size_t epochs_min = 1;
-  // It is on the way out of a full disk, so indexes may be deleted to make space for its manifest.
-  bool frees_space = false;
   // It was planned without the change lock, when there had been this many suffix truncations.
   std::optional<std::uint64_t> truncations{};
 };
@@ -124,7 +122,10 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
     facts.next_segment_id = next_id_after(facts.next_segment_id, one.id);
   };
   for (const auto* dropped : {&edit.removed, &edit.replaced}) {
-    for (const SegmentMeta& one : *dropped) facts.dropped.push_back({one.id, one.base_offset});
+    for (const SegmentMeta& one : *dropped)
+      facts.dropped.push_back({one.id, one.base_offset,
+                               dropped == &edit.removed ? one.end_offset : ~std::uint64_t{0},
+                               one.end_position});
     std::for_each(dropped->begin(), dropped->end(), note_id);
   }
   for (const RolledSegment& one : edit.sealed) note_id(one.meta);
