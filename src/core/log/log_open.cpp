@@ -235,6 +235,10 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
       !renew_values())
     VARVE_TRY(appender->check_open());
   if (!recovered.was_idle) VARVE_TRY(versions->claim_room());
+  // A copy may have holes, and the values may first be used when the disk is full.
+  if (recovered.has_value_file && !recovered.was_idle)
+    if (const auto file = core->storage->stat(values_name))
+      (void)reserve_file(*core->storage, values_name, file->size);
   editor->reclaimer.recover();
   maintenance->warn_of_clock_skew();
   VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
