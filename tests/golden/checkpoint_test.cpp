@@ -31,6 +31,7 @@ Files make_checkpointed_log() {
   REQUIRE(log.close());
   Files files = with_plain_manifest(copy_files(*storage));
   files.erase("LOCK");
+  files.erase("CHECKPOINT.spare");  // it only holds space
   return files;
 }
 

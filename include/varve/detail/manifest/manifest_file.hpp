@@ -81,6 +81,13 @@ class ManifestFiles {
     return is_pointer_ && !slots_[0].empty() && slots_[0] == slots_[1];
   }
 
+  // Then the commit never reached MANIFEST, which is as durable as before it.
+  bool has_abandoned_slot() const noexcept {
+    return is_plain_ && std::ranges::any_of(slots_, [&](const Content& copy) {
+             return !copy.empty() && generation_of(copy) > generation_of(*main_);
+           });
+  }
+
   bool same_as(const ManifestFiles& other) const noexcept {
     return main_ == other.main_ && slots_ == other.slots_;
   }
@@ -122,11 +129,11 @@ class ManifestFiles {
   // Gives each slot at least that many bytes, and both files real blocks, which a copy may lack.
   Result<void> reserve(std::uint64_t room) {
     VARVE_TRY(open());
-    VARVE_TRY_ASSIGN(const std::uint64_t main_bytes, main_file_->size());
-    VARVE_TRY_ASSIGN(const std::uint64_t spare_bytes, spare_file_->size());
-    VARVE_TRY(main_file_->allocate(main_bytes));
-    VARVE_TRY(spare_file_->allocate(spare_bytes));
-    return spare_bytes < 2 * room ? spare_file_->allocate(2 * room) : Result<void>();
+    VARVE_TRY_ASSIGN(const FileStatus pointer, storage_.stat(manifest_name));
+    VARVE_TRY_ASSIGN(const FileStatus spare, storage_.stat(manifest_spare_name));
+    VARVE_TRY(main_file_->allocate(pointer.size));
+    VARVE_TRY(spare_file_->allocate(spare.size));
+    return spare.size < 2 * room ? spare_file_->allocate(2 * room) : Result<void>();
   }
 
   // A new file is renamed, so this needs no intact manifest, but free space.
@@ -269,8 +276,8 @@ class ManifestFiles {
 
   Result<void> write_main(Bytes content) {
     VARVE_TRY(main_file_->write_at({0}, content));
-    VARVE_TRY_ASSIGN(const std::uint64_t size, main_file_->size());
-    if (size != content.size()) VARVE_TRY(main_file_->resize(content.size()));
+    VARVE_TRY_ASSIGN(const FileStatus status, storage_.stat(manifest_name));
+    if (status.size != content.size()) VARVE_TRY(main_file_->resize(content.size()));
     return sync(*main_file_);
   }
 
@@ -334,6 +341,7 @@ inline Result<void> settle_manifest(StorageBackend& storage) {
   if (const auto found = files.decode();
       !found.has_value() && found.error() == Errc::unsupported_format)
     return {};
+  if (files.has_abandoned_slot()) return {};  // an opening that is refused must change nothing
   return files.settle();
 }
 
