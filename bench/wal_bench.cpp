@@ -1,4 +1,4 @@
-// Durable appends to varve and to two other write-ahead logs, raft-engine and OkayWAL.
+// Durable appends to varve and to three other write-ahead logs: raft-engine, OkayWAL and nodedb-wal.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -28,6 +28,12 @@ struct Cell {
   // A stream is one thread's records to one log.
   std::size_t streams() const { return std::max(threads, logs); }
 };
+
+// OkayWAL has one log. So has nodedb-wal, whose segmented log also takes only one thread.
+bool takes(const std::string& name, const Cell& cell) {
+  if (name == "nodedb") return cell.streams() == 1;
+  return name != "okaywal" || cell.logs == 1;
+}
 
 // Several logs share a journal. All other options are the defaults.
 class VarveWal {
@@ -172,7 +178,8 @@ const Registration trimmed_samples([] {
   }
   for (const Cell& cell : {Cell{1, 1, 4 << 10, seconds}, Cell{1, 1, 64 << 10, seconds},
                            Cell{1, 1, 512 << 10, seconds}, Cell{16, 1, 16 << 10, seconds}}) {
-    for (const std::string name : {"varve", "okaywal"}) {
+    for (const std::string name : {"varve", "okaywal", "nodedb"}) {
+      if (!takes(name, cell)) continue;
       add("wal/" + name + "/trimmed/" + std::to_string(cell.threads) + "/" +
               std::to_string(cell.record_bytes),
           [=](Sample& sample) { run_trimmed(sample, name, cell, 0); });
@@ -185,8 +192,8 @@ const Registration samples([] {
        {Cell{1, 1, 128, 1}, Cell{1, 1, 4 << 10, 1}, Cell{1, 1, 64 << 10, 1},
         Cell{1, 1, 512 << 10, 1}, Cell{16, 1, 1 << 10, 1}, Cell{16, 1, 16 << 10, 2},
         Cell{16, 1024, 1 << 10, 2}, Cell{16, 1024, 16 << 10, 3}}) {
-    for (const std::string name : {"varve", "raft_engine", "okaywal"}) {
-      if (name == "okaywal" && cell.logs > 1) continue;
+    for (const std::string name : {"varve", "raft_engine", "okaywal", "nodedb"}) {
+      if (!takes(name, cell)) continue;
       add("wal/" + name + "/" + std::to_string(cell.threads) + "/" + std::to_string(cell.logs) +
               "/" + std::to_string(cell.record_bytes),
           [=](Sample& sample) { run(sample, name, cell); });

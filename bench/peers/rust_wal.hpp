@@ -1,4 +1,4 @@
-// raft-engine or OkayWAL, from the library that ./dev bench builds from peers/rust.
+// raft-engine, OkayWAL or nodedb-wal, from the library that ./dev bench builds from peers/rust.
 #pragma once
 
 #include <dlfcn.h>
@@ -47,7 +47,7 @@ class RustWal {
   template <class Function>
   static Function* find(const char* name) {
     const char* path = ::secure_getenv("VARVE_BENCH_WAL_PEERS");
-    if (path == nullptr) skip("raft-engine and OkayWAL are not built; ./dev bench needs cargo");
+    if (path == nullptr) skip("the Rust peers are not built; ./dev bench needs cargo");
     static void* const library = ::dlopen(path, RTLD_NOW);
     void* const function = library != nullptr ? ::dlsym(library, name) : nullptr;
     if (function == nullptr) fail(std::string("cannot load ") + name + " from " + path);

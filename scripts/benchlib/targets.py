@@ -11,6 +11,7 @@ from typing import Any
 from .figures import Figures
 
 FIGURE = re.compile(r"[a-z_]+(?:/\w+)+:\w+")
+ARITHMETIC = {"max": max, "sorted": sorted}  # the only functions that a formula may call
 
 
 @dataclass(frozen=True)
@@ -82,12 +83,13 @@ def expand(group: dict[str, Any]) -> Iterator[Target]:
 def target_of(
     group: dict[str, Any], entry: dict[str, Any], names: dict[str, Any], formula: str
 ) -> Target:
+    limit = entry.get("at_most", entry.get("at_least"))
     return Target(
         work=group["work"].format(**names),
         what=entry["what"].format(**names),
         formula=formula,
         comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
-        limit=entry.get("at_most", entry.get("at_least")),
+        limit=float(limit.format(**names)) if isinstance(limit, str) else limit,
         unit=entry.get("unit", "x"),
     )
 
@@ -98,7 +100,7 @@ def evaluate(formula: str, figures: Figures) -> float | None:
         return None
     numbers = FIGURE.sub(lambda match: repr(figures[match.group()].median), formula)
     try:
-        value: float = eval(numbers, {"__builtins__": {"sorted": sorted}})  # only arithmetic
+        value: float = eval(numbers, {"__builtins__": ARITHMETIC})
     except ZeroDivisionError:
         return None
     return value

@@ -53,6 +53,14 @@ class Targets(unittest.TestCase):
                   if "eight cells" in line.target.what]
         self.assertEqual(ranked, [(1.5, "met"), (4, "missed")])
 
+    def test_a_cell_is_judged_beside_its_best_peer_by_its_own_aim(self):
+        figures = {f"wal/{name}/trimmed/1/{size}:records_per_s": Figure([rate])
+                   for name, rate in [("varve", 5), ("okaywal", 2), ("nodedb", 4)]
+                   for size in (4096, 65536)}
+        lines = targets.judge(SUITE, figures, ["wal_trimmed"], [])
+        self.assertEqual([(line.value, line.verdict) for line in lines[:2]],
+                         [(1.25, "met"), (1.25, "missed")])
+
     def test_the_write_path_fills_its_sections_of_the_manual(self):
         measured = {one for work in select("--only", "write_path", "--manual").works.values()
                     for one in work.contenders}

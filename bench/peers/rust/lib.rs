@@ -1,10 +1,13 @@
-//! raft-engine and OkayWAL behind C functions, so that bench/wal_bench.cpp measures them with the
-//! same code as varve. A function that fails prints the cause to the standard error.
+//! raft-engine, OkayWAL and nodedb-wal behind C functions, so that bench/wal_bench.cpp measures
+//! them with the same code as varve. A function that fails prints the cause to the standard error.
 
 use std::cell::RefCell;
 use std::error::Error;
 use std::ffi::{c_char, CStr};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use nodedb_wal::segment::truncate_segments;
+use nodedb_wal::{SegmentedWal, SegmentedWalConfig};
 use okaywal::{LogVoid, WriteAheadLog};
 use protobuf::well_known_types::BytesValue;
 use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize};
@@ -30,6 +33,11 @@ thread_local! {
 enum Store {
     RaftEngine(Box<Engine>),
     OkayWal(WriteAheadLog),
+    NodeDb(Box<Mutex<SegmentedWal>>),
+}
+
+fn locked(log: &Mutex<SegmentedWal>) -> MutexGuard<'_, SegmentedWal> {
+    log.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// An open write-ahead log, and the value of all its records.
@@ -48,6 +56,10 @@ impl Peer {
                 ..Config::default()
             })?)),
             "okaywal" => Store::OkayWal(WriteAheadLog::recover(dir, LogVoid)?),
+            "nodedb" => {
+                let log = SegmentedWal::open(SegmentedWalConfig::new(dir.into()))?;
+                Store::NodeDb(Box::new(Mutex::new(log)))
+            }
             other => return Err(format!("there is no peer {other}").into()),
         };
         Ok(Self { store, value })
@@ -70,7 +82,30 @@ impl Peer {
                 entry.commit()?;
                 Ok(())
             }
+            Store::NodeDb(log) => {
+                let mut log = locked(log);
+                log.append(1, 0, 0, 0, &self.value)?;
+                Ok(log.sync()?)
+            }
         }
+    }
+
+    fn trim(&self, kept: u64) -> Outcome<()> {
+        match &self.store {
+            Store::RaftEngine(engine) => {
+                engine.compact_to(0, engine.last_index(0).unwrap_or(0).saturating_sub(kept));
+                engine.purge_expired_files()?;
+            }
+            Store::OkayWal(_) => {}
+            Store::NodeDb(log) => {
+                let log = locked(log);
+                let directory = log.wal_dir().to_owned();
+                let (end, active) = (log.next_lsn(), log.active_segment_first_lsn());
+                drop(log); // so that appends do not wait for the deletion
+                truncate_segments(&directory, end.saturating_sub(kept), active)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -78,7 +113,7 @@ fn reported<T>(outcome: Outcome<T>) -> Option<T> {
     outcome.map_err(|error| eprintln!("{error}")).ok()
 }
 
-/// Opens the peer `raft_engine` or `okaywal` in `directory`. Returns null if that fails.
+/// Opens the peer `raft_engine`, `okaywal` or `nodedb` in `directory`. Returns null if that fails.
 ///
 /// # Safety
 /// `name` and `directory` are C strings, and `value` has `size` bytes, at least eight.
@@ -95,20 +130,16 @@ pub unsafe extern "C" fn wal_peer_open(
 }
 
 /// Returns true once the record is durable. A stream has one writer, whose indexes count from 1.
-/// raft-engine keeps each stream as a log, and OkayWAL has one log for all.
+/// raft-engine keeps each stream as a log, and the others have one log for all.
 #[no_mangle]
 pub extern "C" fn wal_peer_append(peer: &Peer, stream: u64, index: u64) -> bool {
     reported(peer.append(stream, index)).is_some()
 }
 
-/// Lets raft-engine delete all but the last `kept` records of stream 0. OkayWAL keeps none.
+/// Lets the peer delete all but the last `kept` records of stream 0. OkayWAL keeps none.
 #[no_mangle]
 pub extern "C" fn wal_peer_trim(peer: &Peer, kept: u64) -> bool {
-    let Store::RaftEngine(engine) = &peer.store else {
-        return true;
-    };
-    engine.compact_to(0, engine.last_index(0).unwrap_or(0).saturating_sub(kept));
-    reported(engine.purge_expired_files().map_err(Into::into)).is_some()
+    reported(peer.trim(kept)).is_some()
 }
 
 /// Returns how many records the streams below `streams` hold, or -1 if the peer keeps none.
@@ -119,6 +150,7 @@ pub extern "C" fn wal_peer_records(peer: &Peer, streams: u64) -> i64 {
             .filter_map(|stream| engine.last_index(stream))
             .sum::<u64>() as i64,
         Store::OkayWal(_) => -1,
+        Store::NodeDb(log) => locked(log).next_lsn() as i64 - 1,
     }
 }
 
