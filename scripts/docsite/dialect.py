@@ -1,4 +1,4 @@
-"""Converts the pages from GitHub's Markdown to the dialect that MkDocs reads."""
+"""Converts the pages from GitHub's Markdown to MkDocs's dialect, and prepares their tables."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -47,3 +47,15 @@ def from_github(markdown: str) -> str:
             width = 0
         result.append(line)
     return "\n".join(result[1:]) + "\n"
+
+
+def fit_tables(html: str) -> str:
+    """Marks for site.css the tables of settings, and the words of code that could break."""
+    def words(code: re.Match[str]) -> str:
+        return "<code>" + re.sub(r"\S*[-/?]\S*", r"<span>\g<0></span>", code[1]) + "</code>"
+
+    def table(found: re.Match[str]) -> str:
+        mark = " data-settings" if "<th>Variable, flag</th>" in found[1] else ""
+        return f"<table{mark}>{re.sub(r'<code>([^<]*)</code>', words, found[1])}</table>"
+
+    return re.sub(r"<table>(.*?)</table>", table, html, flags=re.DOTALL)

@@ -1,5 +1,6 @@
-"""The hooks of MkDocs. They add the API reference, the navigation and the linked files."""
+"""The hooks of MkDocs. They add the API reference, the navigation, linked files and names."""
 
+import json
 import os
 import re
 from importlib import metadata
@@ -12,8 +13,9 @@ from mkdocs.structure.pages import Page
 from mkdocs.utils import get_relative_url
 
 from checkout import Checkout
-from dialect import from_github
+from dialect import fit_tables, from_github
 from groups import Mismatch
+from names import Name, declared_names, mark_rows, ranked
 from navigation import Items, navigation
 from reference import ENTRY_PAGE, FOLDER, Reference, read_reference
 
@@ -30,6 +32,9 @@ NPM_FILES = {
     "assets/licenses/mermaid.txt": "@mermaid-js/tiny/LICENSE",
     "assets/licenses/iframe-worker.txt": "iframe-worker/LICENSE",
 }
+CONTRIBUTORS_PAGES = ("internals/", "source/")
+
+names: list[Name] = []  # of the pages that are built so far
 
 
 def assets() -> dict[str, str | bytes]:
@@ -72,6 +77,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
 
     try:
         reference = read_reference(ROOT)
+        names[:] = declared_names(reference)
         pages = pages_of(reference, files)
         config.nav = navigation(pages["README.md"], target_of)
         contents = assets() | {place: checkout.relink(text, f"docs/{place}")
@@ -87,13 +93,22 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
 
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
-    if page.url.startswith(("internals/", "source/")):
+    if page.url.startswith(CONTRIBUTORS_PAGES):
         page.meta.setdefault("search", {"boost": 0.3})  # the users' pages come first
     return from_github(markdown).replace("```mermaid\nxychart", f"```mermaid\n{COLORS}\nxychart")
 
 
 def on_page_content(html: str, page: Page, **_: object) -> str:
-    """Mermaid is large, so only pages with a diagram load it."""
-    if 'class="mermaid"' not in html:
+    if not page.url.startswith(CONTRIBUTORS_PAGES):
+        html, found = mark_rows(html, page.url, str(page.title))
+        names.extend(found)
+    html = fit_tables(html)
+    if 'class="mermaid"' not in html:  # Mermaid is large
         return html
     return f'{html}<script src="{get_relative_url(MERMAID, page.url)}"></script>'
+
+
+def on_post_build(config: MkDocsConfig) -> None:
+    script = (HERE / "names.js").read_text(encoding="utf-8")
+    Path(config.site_dir, "assets/names.js").write_text(
+        f"{{\nconst NAMES = {json.dumps(ranked(names))};\n{script}}}\n", encoding="utf-8")

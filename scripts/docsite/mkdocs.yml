@@ -30,6 +30,7 @@ theme:
     primary: blue grey # there is no dark scheme, because the charts have black labels
 
 extra_css: [assets/site.css]
+extra_javascript: [assets/names.js]
 extra:
   homepage: index.html # the default, a folder, shows a list of files without a server
   polyfills: [assets/iframe-worker.js]

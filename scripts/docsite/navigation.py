@@ -29,7 +29,9 @@ def navigation(index: str, target_of: Callable[[str], "str | Items"]) -> Items:
                     and (is_row or url.path not in in_rows)):
                 seen.add(url.path)
                 title = " ".join(title.replace("`", "").split())
-                items.append({title[0].upper() + title[1:]: target_of(url.path)})
+                if title.split()[0].islower():  # but not gRPC
+                    title = title[0].upper() + title[1:]
+                items.append({title: target_of(url.path)})
         return items
 
     tabs: Items = [{"Start": [{"Overview": "README.md"}, *pages(introduction, is_row=False)]}]

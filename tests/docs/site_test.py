@@ -7,7 +7,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/docsite"))
-checkout, dialect, navigation = map(importlib.import_module, ["checkout", "dialect", "navigation"])
+checkout, dialect, names, navigation = map(
+    importlib.import_module, ["checkout", "dialect", "names", "navigation"])
 
 INDEX = """# Manual
 
@@ -21,7 +22,7 @@ log](first.md), then [writing](write.md).
 | Append | [Writing](write.md#top), [`Log`](log.md), [a site](https://example.com/a.md) |
 | [Tuning](tune.md) | Speed |
 
-See also [the rest](rest.md) and [tuning](tune.md).
+See also [the rest](rest.md) and [tuning](tune.md), or [gRPC](grpc.md).
 """
 
 
@@ -30,7 +31,7 @@ class Navigation(unittest.TestCase):
         self.assertEqual(navigation.navigation(INDEX, str), [
             {"Start": [{"Overview": "README.md"}, {"A first log": "first.md"}]},
             {"Library": [{"Append": [{"Writing": "write.md"}, {"Log": "log.md"}]},
-                         {"Tuning": "tune.md"}, {"The rest": "rest.md"}]}])
+                         {"Tuning": "tune.md"}, {"The rest": "rest.md"}, {"gRPC": "grpc.md"}]}])
 
 
 class Dialect(unittest.TestCase):
@@ -42,6 +43,24 @@ class Dialect(unittest.TestCase):
     def test_a_bar_is_unescaped_only_in_the_code_of_a_table(self):
         self.assertEqual(dialect.from_github("| `a\\|b` | c\\|d |\n\n`e\\|f`\n"),
                          "| `a|b` | c\\|d |\n\n`e\\|f`\n")
+
+
+class Names(unittest.TestCase):
+    def test_a_row_defines_the_names_of_a_cell_that_holds_nothing_else(self):
+        page, found = names.mark_rows(
+            "<tr><th><code>Errc</code></th><th>Meaning</th></tr>"
+            "<tr><td><code>full</code></td><td>No <code>room</code></td></tr>"
+            "<tr><td>After <code>full</code></td><td>Retry</td></tr>"
+            "<h2 id=f>Flags</h2><tr><th>Flag</th><th>Meaning</th></tr>"
+            "<tr><td><code>-b</code>, <code>--broker HOST</code></td><td>A &amp; B</td></tr>"
+            "<tr><td><code>-b</code></td><td>Again</td></tr>"
+            "<tr><td><code>varve trim</code></td><td>A command</td></tr>", "p.html", "P")
+        self.assertEqual([(one.name, one.address, one.text) for one in found], [
+            ("full", "p.html#row-full", "No room"), ("Errc::full", "p.html#row-full", "No room"),
+            ("-b", "p.html#row-b", "A & B"), ("--broker", "p.html#row-b", "A & B"),
+            ("-b", "p.html#row-b-", "Again")])
+        self.assertEqual(page.count("<tr id="), 3)
+        self.assertEqual([found[0].place, found[-1].place], ["P", "P: Flags"])
 
 
 class LinkedFiles(unittest.TestCase):

@@ -8,7 +8,7 @@ const { chromium } = require('playwright-core');
 
 const [site, shots] = process.argv.slice(2).map((folder) => path.resolve(folder));
 const BASE = `${pathToFileURL(site)}/`;
-const SIZES = { desktop: { width: 1400, height: 900 }, phone: { width: 390, height: 800 } };
+const SIZES = { desktop: { width: 1280, height: 900 }, phone: { width: 390, height: 800 } };
 const PAGES = fs.readdirSync(site, { recursive: true }).filter((file) => file.endsWith('.html') && file !== '404.html');
 const read = (file) => fs.readFileSync(path.join(site, file), 'utf8');
 
@@ -35,16 +35,15 @@ afterEach(async () => {
   assert.deepEqual(faults, []);
 });
 
-/** Returns the links to the results, once there are some. */
-async function search(query) {
-  await page.goto(`${BASE}index.html`);
+/** Returns the links to the results, once the search of the text has some. */
+async function search(query, from = 'index.html') {
+  await page.goto(BASE + from);
   await page.getByRole('textbox', { name: 'Search' }).click();
   await page.locator('.md-search-result__meta', { hasText: 'Type to start searching' }).waitFor();
   await page.keyboard.insertText(query);
   await page.keyboard.press('End');
-  const results = page.locator('.md-search-result__link');
-  await results.locator('mark').first().waitFor();
-  return results;
+  await page.locator('.md-search-result__list mark').first().waitFor();
+  return page.locator('.md-search-result__link');
 }
 
 for (const [query, expected] of [
@@ -52,6 +51,8 @@ for (const [query, expected] of [
   ['varve_append', 'reference/api/c.html?h=varve_append#varve_append'],
   ['fsync', '.html'],
   ['dead letter', 'queue'],
+  ['DLQ', 'broker/queues.html'],
+  ['WAL', 'library/write-ahead-log.html'],
   ['Models of state machines', 'internals/testing.html'],
 ]) {
   test(`the search finds ${query}`, async () => {
@@ -65,8 +66,63 @@ for (const [query, expected] of [
   });
 }
 
+for (const [query, expected] of [
+  ['--insecure', 'reference/configuration.html#row-insecure'],
+  ['--tls-ca', 'reference/cli.html#row-tls-ca'],
+  ['ENOSPC', 'reference/errors.html#row-ENOSPC'],
+  ['Errc::no_space', 'reference/errors.html#row-no_space'],
+  ['Log::append', 'reference/api/log.html#Log.append'],
+  ['varve_append', 'reference/api/c.html#varve_append'],
+  ['retention.ms', 'reference/stream-options.html#row-retention.ms'],
+  ['Options::segment_bytes', '#Options.segment_bytes'],
+  ['varve_records_appended_total', 'reference/metrics.html#row-records_appended_total'],
+  ['torn_tail', 'reference/logging.html#row-torn_tail'],
+]) {
+  test(`the first result for ${query} is its definition, and Enter opens it`, async () => {
+    const first = (await search(query)).first();
+    assert.ok((await first.getAttribute('href')).endsWith(expected), await first.getAttribute('href'));
+    await page.screenshot({ path: `${shots}/name-${query.replace(/\W+/g, '-')}.png` });
+    await page.keyboard.press('Enter');
+    await page.waitForURL((url) => url.href.endsWith(expected));
+    await page.waitForFunction(() => {
+      const top = document.querySelector(':target')?.getBoundingClientRect().top;
+      return top > 0 && top < innerHeight;
+    });
+  });
+}
+
+test('a definition on the open page closes the search', async () => {
+  const first = (await search('--insecure', 'reference/configuration.html')).first();
+  await first.click();
+  await page.locator('#__search:not(:checked)').waitFor({ state: 'attached' });
+});
+
+for (const file of ['configuration', 'cli', 'errors', 'metrics']) {
+  test(`the tables of ${file} break no name`, async () => {
+    for (const [device, size] of Object.entries(SIZES)) {
+      await page.setViewportSize(size);
+      await page.goto(`${BASE}reference/${file}.html`);
+      await page.locator('.md-typeset__table').first().evaluate((table) => {
+        table.scrollIntoView();
+        scrollBy(0, -170);
+      });
+      await page.screenshot({ path: `${shots}/table-${file}-${device}.png` });
+      const broken = await page.locator('td code').evaluateAll((codes) => codes
+        .filter((code) => !code.textContent.includes(' '))
+        .filter((code) => new Set([...code.getClientRects()].map((box) => box.top)).size > 1)
+        .map((code) => code.textContent));
+      assert.deepEqual(broken, [], device);
+      if (file !== 'configuration' || device === 'phone') continue; // other tables may scroll
+      const overflows = await page.locator('.md-typeset__scrollwrap, table').evaluateAll((tables) => tables
+        .filter((table) => table.scrollWidth > table.clientWidth + 1).map((table) => table.innerText.slice(0, 80)));
+      assert.deepEqual(overflows, []);
+    }
+  });
+}
+
 for (const [name, file] of Object.entries({
   index: 'index.html', guide: 'library/queue.html', api: 'reference/api.html', log: 'reference/api/log.html',
+  configuration: 'reference/configuration.html',
 })) {
   test(`${file} fits a desktop and a phone`, async () => {
     for (const [device, size] of Object.entries(SIZES)) {
