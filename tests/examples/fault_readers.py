@@ -190,8 +190,9 @@ def main() -> None:
     if small_disk:
         full_disk(program, queue, Path(small_disk[0]))
         return
-    page = (ROOT / "docs/library" / f"{name.replace('_', '-')}.md").read_text()
-    guide = page.split("```")[1].removeprefix("cpp\n")
+    page = ROOT / "docs/library" / {"outbox": "outbox.md", "worker_pool": "queue.md"}[name]
+    after_link = page.read_text().split(f"examples/{name}.cpp)")[1]
+    guide = after_link.split("```")[1].removeprefix("cpp\n")
     assert (ROOT / f"examples/{name}.cpp").read_text().endswith(guide), "the guide differs"
     for check in (kills, damaged):
         with tempfile.TemporaryDirectory() as temporary:

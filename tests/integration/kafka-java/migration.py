@@ -34,7 +34,9 @@ def set_config(address, topic, config):
 
 
 class Migration(unittest.TestCase):
-    settings = dict(re.findall(r"--set (\S+)=(\S+)", SERVE))
+    # The guide adds the retention with a restart, and the target has it from the start.
+    settings = dict(re.findall(r"--set (\S+)=(\S+)", SERVE)
+                    + re.findall(r"`--set (topics\.\S+)=(\w+)`", GUIDE.read_text()))
 
     def setUp(self):
         self.old, self.new = self.kafka.running().bootstrap, self.target.bootstrap

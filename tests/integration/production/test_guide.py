@@ -12,6 +12,8 @@ from varve_cluster import json_lines
 from varve_server import wait_until
 
 GUIDE = (ROOT / "docs/operations/production.md").read_text()
+TLS = (ROOT / "docs/operations/tls.md").read_text()
+CERTIFICATE_FUNCTIONS = re.findall(r"```sh\n(.*?)```", TLS, re.S)[0]
 NODES = [f"db{number}.example.com" for number in range(1, 5)]
 
 
@@ -44,7 +46,8 @@ class Guide(unittest.TestCase):
 
     def test_every_step(self):
         checks = {"Start the nodes": self.check_nodes, "Add an application": self.check_application,
-                  "Monitor": self.check_metrics, "Renew the certificates": self.check_certificates,
+                  "Monitor": self.check_metrics, "Back up": self.check_backup,
+                  "Renew the certificates": self.check_certificates,
                   "Restart or upgrade": self.check_restart,
                   "Replace a lost node": self.check_replacement,
                   "Rehearse a restore": self.check_restore}
@@ -52,6 +55,8 @@ class Guide(unittest.TestCase):
             for step in re.split(r"^## \d+\. ", GUIDE, flags=re.M)[1:]:
                 title = step.splitlines()[0]
                 print("==", title)
+                if title == "Create the certificates":
+                    self.enter(CERTIFICATE_FUNCTIONS)
                 if title == "Replace a lost node":
                     self.lose(NODES[-1])
                 self.output = self.enter("".join(re.findall(r"```sh\n(.*?)```", step, re.S)))
@@ -97,6 +102,13 @@ class Guide(unittest.TestCase):
         pages = "".join((self.home / f"{host}.metrics").read_text() for host in NODES)
         exported = set(re.findall(r"^varve_\w+", pages, re.M))
         self.assertEqual(set(re.findall(r"`(varve_\w+)`", GUIDE)) - exported, set())
+
+    def check_backup(self):
+        """As cron runs it: in another folder, and without the session's variables."""
+        first = (self.home / "latest").read_text()
+        self.enter('sleep 1; env -i -C / PATH="$PATH" "$PWD/back-up"')
+        self.assertNotEqual((self.home / "latest").read_text(), first)
+        self.assertIn("intact", self.enter('varve verify "$(cat latest)"').splitlines())
 
     def check_certificates(self):
         for host in NODES:

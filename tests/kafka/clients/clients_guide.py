@@ -1,9 +1,10 @@
-"""Follows docs/broker/clients.md: saves the programs that it lists, and enters its commands."""
+"""Follows docs/broker/clients.md: copies the programs that it names, and enters its commands."""
 
 import contextlib
 import gzip
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -18,7 +19,7 @@ from varve_server import TIMEOUT, wait_until
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples/kafka"
 PAGE = (ROOT / "docs/broker/clients.md").read_text()
-PROGRAMS = dict(re.findall(r"(?s)examples/kafka/(\S+)\):\n\n```\w+\n(.*?)```", PAGE))
+PROGRAMS = re.findall(r"examples/kafka/(\S+)\):\n", PAGE)
 INTERRUPT = "^C\n"
 
 
@@ -37,9 +38,8 @@ class Guide(unittest.TestCase):
     def set_up(self, address):
         self.address = address
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name, text in PROGRAMS.items():
-            (self.folder / name).write_text(text)
-            (self.folder / name).chmod((EXAMPLES / name).stat().st_mode)
+        for name in PROGRAMS:
+            shutil.copy(EXAMPLES / name, self.folder)
         (self.folder / "bin").mkdir()
         for name, program in ("varve", os.environ["VARVE"]), ("python3", sys.executable):
             (self.folder / "bin" / name).symlink_to(Path(program).resolve())

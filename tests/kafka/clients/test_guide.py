@@ -6,16 +6,15 @@ The suites kafka-pypi and kafka-java run the others.
 import unittest
 
 import clients_guide
-from clients_guide import EXAMPLES, PROGRAMS
+from clients_guide import EXAMPLES, PAGE, PROGRAMS
 from varve_server import Server
 
 
 class Listings(unittest.TestCase):
-    def test_the_page_shows_the_examples(self):
+    def test_the_page_names_the_examples_and_shows_a_worker(self):
         files = [file for file in EXAMPLES.iterdir() if file.suffix in (".py", ".java", ".sh")]
         self.assertCountEqual(PROGRAMS, [file.name for file in files])
-        for file in files:
-            self.assertEqual(PROGRAMS[file.name], file.read_text())
+        self.assertIn(f"```python\n{(EXAMPLES / 'work.py').read_text()}```", PAGE)
 
 
 class Debian(clients_guide.Guide):
