@@ -11,7 +11,7 @@ document.querySelector('.md-search-result__list').before(list);
 const value = Object.getOwnPropertyDescriptor(HTMLInputElement.prototype, 'value');
 Object.defineProperty(field, 'value', {
   get: () => value.get.call(field).replace(/(^|\s)--/g, '$1'),
-  set: (text) => value.set.call(field, text),
+  set: value.set,
 });
 
 /** Exact matches come first. A plain word has no others, since it is more often a subject than a name. */

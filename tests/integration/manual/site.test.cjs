@@ -35,14 +35,14 @@ afterEach(async () => {
   assert.deepEqual(faults, []);
 });
 
-/** Returns the links to the results, once the search of the text has some. */
+/** Returns the links to the results, once the search of the text has ended. */
 async function search(query, from = 'index.html') {
   await page.goto(BASE + from);
   await page.getByRole('textbox', { name: 'Search' }).click();
   await page.locator('.md-search-result__meta', { hasText: 'Type to start searching' }).waitFor();
   await page.keyboard.insertText(query);
   await page.keyboard.press('End');
-  await page.locator('.md-search-result__list mark').first().waitFor();
+  await page.locator('.md-search-result__meta', { hasText: 'matching document' }).waitFor({ state: 'attached' });
   return page.locator('.md-search-result__link');
 }
 
