@@ -9,6 +9,7 @@
 #include <array>
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -51,7 +52,9 @@ inline Result<void> blank_after(const SegmentFile& segment, Position end, const 
   // After a failed write-back it may hold what programs do not see any more.
   MediumSource medium(file, segment.name, size, read.size());
   for (std::uint64_t at = end.value; at < until;) {
-    VARVE_TRY_ASSIGN(const std::size_t got, file.read_at({at}, read));
+    // Zeros beyond `until` would need the space that was just freed, which a full disk may keep.
+    const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(read.size(), until - at));
+    VARVE_TRY_ASSIGN(const std::size_t got, file.read_at({at}, std::span(read).first(wanted)));
     if (got == 0) break;
     VARVE_TRY_ASSIGN(const Bytes held, medium.at({at}, got));
     if (!all_zero(Bytes(read).first(got)) || !all_zero(held.first(got)))
