@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "stream/api/checks.hpp"
 #include "stream/base/removal.hpp"
 #include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/try.hpp"
@@ -14,6 +15,9 @@ namespace {
 // not wait while a consumer does.
 constexpr Millis replay_delay{50};
 constexpr Millis barrier_retry{100};
+// Opening needs no free space, so only some time without a failure shows that a replica works.
+constexpr Millis trial_time{10'000};
+constexpr std::string_view replication_task = "replication";
 
 Status not_leading(const Replication& state) {
   if (state.role == Replication::Role::leader)
@@ -42,11 +46,25 @@ void ReplicatedPartition::start() {
 void ReplicatedPartition::open() {
   if (is_closed() || state().log()) return;
   if (auto loaded = load(); !loaded) return go_offline(loaded.error());
+  if (is_offline() || on_trial_) begin_trial();
   mark_online();
   state().set_replication(state().replication(), /*damaged=*/false);
   state().set_status(not_leading(state().replication()));
   catch_up();
   trim(Millis(0));
+}
+
+void ReplicatedPartition::begin_trial() {
+  on_trial_ = true;
+  if (relapse_)
+    findings().fail(replication_task, checks::replica_failed, *relapse_,
+                    "fix the cause, and the log reopens; see partition_offline");
+  post_after(trial_time, [opening = opening_](Self& self) {
+    if (self.opening_ != opening) return;
+    self.on_trial_ = false;
+    self.relapse_.reset();
+    self.findings().recover(replication_task);
+  });
 }
 
 Result<void> ReplicatedPartition::load() {
@@ -114,6 +132,7 @@ void ReplicatedPartition::go_offline(const Error& error) {
   const Status status{Errc::storage_error, error.message()};
   const bool damaged = error == varve::Errc::corrupt;
   ++context().counters.storage_errors;
+  if (on_trial_) relapse_ = error;
   mark_offline(status);
   (void)shut_down(status);
   Replication failed;

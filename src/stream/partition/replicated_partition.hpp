@@ -79,6 +79,7 @@ class ReplicatedPartition final : public Partition {
 
   // Opening and leadership (replicated_partition.cpp).
   void open();
+  void begin_trial();
   Result<void> load();
   Result<void> apply_settings();
   void go_offline(const Error& error) override;
@@ -129,6 +130,8 @@ class ReplicatedPartition final : public Partition {
 
   std::shared_ptr<Replicator> replicator_;
   std::uint64_t opening_ = 0;
+  bool on_trial_ = false;         // it was reopened after a failure a short time ago
+  std::optional<Error> relapse_;  // it failed again then; a finding until a trial passes
 
   std::uint64_t leadership_ = 0;          // changes whenever this replica stops serving
   std::optional<std::int64_t> serve_at_;  // the first barrier's offset, until it is applied
