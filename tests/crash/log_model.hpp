@@ -88,6 +88,7 @@ struct LogModel {
     records.lost_power();
     reader.lost_power();
     replica.lost_power();
+    has_lost_power = true;
   }
 
   // Returns what is wrong with a log that was just opened. It must keep all it has from then on.
@@ -118,8 +119,9 @@ struct LogModel {
   CheckpointJournal checkpoints{};
   ReplicaJournal replica{};
   Offset compacted_below{};
-  bool may_fail = false;   // its disk or its journal has had an injected fault
-  bool is_closed = false;  // without an error, so it needs no journal
+  bool may_fail = false;        // its disk or its journal has had an injected fault
+  bool is_closed = false;       // without an error, so it needs no journal
+  bool has_lost_power = false;  // since it was closed
 };
 
 }  // namespace varve::test

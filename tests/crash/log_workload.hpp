@@ -88,6 +88,7 @@ class LogWorkload {
     if (closed) model_.records.durable_below(end);
     // On a full disk, a log may close without storing that it did.
     model_.is_closed = closed && !model_.may_fail;
+    model_.has_lost_power = false;
     expect(closed, "close");
   }
 

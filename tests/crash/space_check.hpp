@@ -24,6 +24,9 @@ class SpaceCheck {
       findings_.report(where, audit_files(*disk));
       // A replica's reset leaves its files to the background, which closing does not wait for.
       if (!model.is_closed || model.kind.is_replica) continue;
+      // An index is renamed without a sync. rest() shows that the next opening deletes such a file.
+      for (const auto& [name, size] : file_sizes(*disk))
+        if (model.has_lost_power && name.ends_with(".idx.new")) disk->remove(name).value();
       const auto closed = model.open(disk, random_.bits(), nullptr, Access::read_only);
       findings_.report(where + ", closed", closed ? audit_at_rest(*disk, closed->log, model)
                                                   : closed.error().message());

@@ -36,7 +36,10 @@ TEST_CASE("backup: archived records are restored without their objects", "[tier]
   const auto backup = root.path() / "new";
   stream::backup(site.broker(), backup, options).value();
   const auto folder = backup / site.folder(1).filename();
-  CHECK(std::filesystem::hard_link_count(folder / "00000000000000000000.log") == 2);
+  const auto segments = Log::open(folder, {.access = Access::read_only}).value().segments();
+  CHECK(segments.at(0).offsets.begin == Offset{5});  // a copy without the deleted records
+  const auto second = fmt::format("{:020}.log", segments.at(1).offsets.begin.value);
+  CHECK(std::filesystem::hard_link_count(folder / second) == 2);
   const auto pins = Log::open(folder, {.access = Access::read_only}).value().pins().value();
   CHECK_FALSE(pins.empty());
   for (const NamedPin& pin : pins) CHECK(pin.offset == Offset{5});

@@ -65,10 +65,11 @@ class Input(GatewayTest):
             self.refused(status, code, "POST", path, body, headers, field=field)
         write = '{"action":"write","message":"a"}\r\n' * 2
         for name in ("UTF-16LE", "UTF-16BE", "UTF-32LE", "UTF-32BE"):
-            for target, body in [(path, '{"value":"a"}'), ("/v1/topics", '{"name":"new"}')]:
+            for target, body, code in [(path, '{"value":"a"}', "invalid_record"),
+                                       ("/v1/topics", '{"name":"new"}', "invalid_json")]:
                 self.assertIn("as UTF-8", self.refused(415, "unsupported_encoding", "POST", target,
                                                        ("\ufeff" + body).encode(name)))
-                self.refused(400, "invalid_json", "POST", target, body.encode(name))
+                self.refused(400, code, "POST", target, body.encode(name))
             [reply] = self.raw(("\ufeff" + write).encode(name), "json-tcp").splitlines()
             self.assertIn("as UTF-8", json.loads(reply)["error"]["message"])
         self.assertEqual([one["name"] for one in self.call("GET", "/v1/topics")["topics"]], ["t"])
