@@ -117,11 +117,10 @@ varve::Options options_for(const varve::Compression& how) {
   return options;
 }
 
-void append_batches(varve::Log& log, std::size_t batches) {
-  std::vector<varve::Record> records(batch_records);
+void append_batches(varve::Log& log, std::size_t batches, std::size_t each = batch_records) {
+  std::vector<varve::Record> records(each);
   for (std::size_t i = 0; i < batches; ++i) {
-    for (std::size_t j = 0; j < batch_records; ++j)
-      records[j].value = varve::bytes(lines()(i * batch_records + j));
+    for (std::size_t j = 0; j < each; ++j) records[j].value = varve::bytes(lines()(i * each + j));
     log.append(records, {.ack = varve::Ack::os}).value();
   }
 }
@@ -158,6 +157,35 @@ void scan(Sample& sample, const varve::Compression& how) {
   sample.time(batches() * batch_records, scan_all);
 }
 
+// Reads batches of 1,000 oldest first, and then newest first with a seek for each record.
+void reverse(Sample& sample) {
+  const std::size_t records = scaled(300'000);
+  const Directory directory;
+  const varve::Options options = options_for({varve::compress::zstd()});
+  varve::Log log = varve::Log::open(directory.path(), options).value();
+  append_batches(log, records / 1000, 1000);
+  log.sync().value();
+  varve::Reader reader = log.reader({0});
+  const auto read = [&](std::size_t number) {
+    require(reader.advance() && reader.record().value->size() == lines()(number).size(),
+            "another record");
+  };
+  const auto forward = [&] {
+    reader.seek({0});
+    for (std::size_t number = 0; number < records; ++number) read(number);
+  };
+  forward();
+  const Stopwatch watch;
+  forward();
+  sample.set("forward_ns", watch.seconds() * 1e9 / static_cast<double>(records));
+  sample.time(records, [&] {
+    for (std::size_t number = records; number-- > 0;) {
+      reader.seek({number});
+      read(number);
+    }
+  });
+}
+
 const Registration samples([] {
   struct Level {
     std::shared_ptr<const varve::Codec> codec;
@@ -165,6 +193,7 @@ const Registration samples([] {
     double bytes_per_s;  // about as fast as it compresses
   };
   namespace codecs = varve::compress;
+  add("compress_reverse/zstd", reverse);
   add("compress_append/none", [](Sample& sample) { append(sample, {}); });
   add("compress_scan/none", [](Sample& sample) { scan(sample, {}); });
   for (const Level& one :

@@ -48,6 +48,19 @@ class LmdbStore {
   void keep(std::uint64_t records, std::size_t /*record_bytes*/) { kept_ = records; }
   std::uint64_t first() const { return first_; }
 
+  void truncate_suffix(std::uint64_t end) {
+    write([&](MDB_txn* transaction) {
+      for (std::uint64_t number = end; number < next_; ++number) {
+        MDB_val key{sizeof number, &number};
+        check(mdb_del(transaction, table_, &key, nullptr));
+      }
+      next_ = end;
+    });
+  }
+  void replace(std::uint64_t number, std::string_view value) {
+    write([&](MDB_txn* transaction) { put(transaction, number, value, 0); });
+  }
+
   class Reader {
    public:
     explicit Reader(LmdbStore& store) : table_(store.table_) {
@@ -73,6 +86,17 @@ class LmdbStore {
       MDB_val key{sizeof number, &number};
       MDB_val value{};
       check(mdb_get(transaction_.get(), table_, &key, &value));
+      visit(text(value));
+    }
+    // The first record at or after `number`.
+    template <class Visit>
+    void find(std::uint64_t number, Visit&& visit) {
+      MDB_cursor* cursor = nullptr;
+      check(mdb_cursor_open(transaction_.get(), table_, &cursor));
+      const std::unique_ptr<MDB_cursor, Delete<mdb_cursor_close>> owner(cursor);
+      MDB_val key{sizeof number, &number};
+      MDB_val value{};
+      check(mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE));
       visit(text(value));
     }
 
@@ -110,10 +134,11 @@ class LmdbStore {
     work(transaction);
     check(mdb_txn_commit(transaction));
   }
-  void put(MDB_txn* transaction, std::uint64_t number, std::string_view value) {
+  void put(MDB_txn* transaction, std::uint64_t number, std::string_view value,
+           unsigned flags = MDB_APPEND) {
     MDB_val key{sizeof number, &number};
     MDB_val data{value.size(), const_cast<char*>(value.data())};
-    check(mdb_put(transaction, table_, &key, &data, MDB_APPEND));
+    check(mdb_put(transaction, table_, &key, &data, flags));
   }
   // Many at once, which is cheaper than one with each append.
   void trim(MDB_txn* transaction) {

@@ -40,6 +40,11 @@ struct LevelApi {
   using Slice = leveldb::Slice;
 };
 
+template <class Status>
+void check_status(const Status& status) {
+  if (!status.ok()) fail(status.ToString());
+}
+
 template <class Api>
 class LsmStore {
   using Slice = typename Api::Slice;
@@ -49,21 +54,21 @@ class LsmStore {
     typename Api::Options options;
     options.create_if_missing = true;
     typename Api::Database* database = nullptr;
-    check(Api::Database::Open(options, directory.string(), &database));
+    check_status(Api::Database::Open(options, directory.string(), &database));
     database_.reset(database);
     write_.sync = safety == Safety::power;
   }
 
   std::uint64_t append(std::string_view value) {
     const std::uint64_t number = next_.fetch_add(1, std::memory_order_relaxed);
-    check(database_->Put(write_, Key(number).slice(), slice(value)));
+    check_status(database_->Put(write_, Key(number).slice(), slice(value)));
     return number;
   }
   void append(const Payload& payload, std::uint64_t first, std::size_t count) {
     typename Api::WriteBatch batch;
     for (std::size_t i = 0; i < count; ++i)
       batch.Put(Key(first + i).slice(), slice(payload(first + i)));
-    check(database_->Write(write_, &batch));
+    check_status(database_->Write(write_, &batch));
     next_ += count;
   }
 
@@ -80,11 +85,11 @@ class LsmStore {
       for (cursor->SeekToFirst(); cursor->Valid(); cursor->Next())
         visit(number(cursor->key()),
               std::string_view(cursor->value().data(), cursor->value().size()));
-      check(cursor->status());
+      check_status(cursor->status());
     }
     template <class Visit>
     void read(std::uint64_t number, Visit&& visit) {
-      check(database_.Get(options_, Key(number).slice(), &value_));
+      check_status(database_.Get(options_, Key(number).slice(), &value_));
       visit(std::string_view(value_));
     }
 
@@ -113,10 +118,6 @@ class LsmStore {
   };
 
   static Slice slice(std::string_view value) { return {value.data(), value.size()}; }
-  template <class Status>
-  static void check(const Status& status) {
-    if (!status.ok()) fail(status.ToString());
-  }
 
   std::unique_ptr<typename Api::Database> database_;
   typename Api::WriteOptions write_;
@@ -125,5 +126,30 @@ class LsmStore {
 
 using RocksDb = LsmStore<RocksApi>;
 using LevelDb = LsmStore<LevelApi>;
+
+// Uncompressed values by key, in files of 32 MiB that only compact() merges.
+class UncompactedRocksDb {
+ public:
+  explicit UncompactedRocksDb(const fs::path& directory) {
+    rocksdb::Options options;
+    options.create_if_missing = options.disable_auto_compactions = true;
+    options.compression = rocksdb::kNoCompression;
+    options.write_buffer_size = 32u << 20;
+    rocksdb::DB* database = nullptr;
+    check_status(rocksdb::DB::Open(options, directory.string(), &database));
+    database_.reset(database);
+    write_.disableWAL = true;
+  }
+
+  void put(std::string_view key, std::string_view value) {
+    check_status(database_->Put(write_, key, value));
+  }
+  void flush() { check_status(database_->Flush({})); }
+  void compact() { check_status(database_->CompactRange({}, nullptr, nullptr)); }
+
+ private:
+  std::unique_ptr<rocksdb::DB> database_;
+  rocksdb::WriteOptions write_;
+};
 
 }  // namespace bench

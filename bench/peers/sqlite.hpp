@@ -46,6 +46,17 @@ class Sqlite {
     check(sqlite3_reset(delete_.get()));
   }
 
+  // Opens a database, runs `sql` and closes it. For that the default rollback journal is faster.
+  static void run_once(const fs::path& file, const std::string& sql) {
+    sqlite3* connection = nullptr;
+    const int opened = sqlite3_open(file.c_str(), &connection);
+    const std::unique_ptr<sqlite3, Delete> owner(connection);
+    const std::string all = "PRAGMA synchronous = FULL; " + sql;
+    if (opened != SQLITE_OK ||
+        sqlite3_exec(connection, all.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
+      fail(sqlite3_errmsg(connection));
+  }
+
  private:
   struct Delete {
     void operator()(sqlite3* connection) const { sqlite3_close(connection); }

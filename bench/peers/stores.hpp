@@ -4,6 +4,7 @@
 //   number append(value)                 one record; from any thread
 //   append(payload, first, count)        one atomic batch; from one thread
 //   keep(records, record_bytes), first() deletes older records from now on; only some stores
+//   truncate_suffix(end)                 removes the records from `end` on; only some stores
 //   Reader(store)                        each in one thread, while nobody appends
 //     scan(visit(number, value))         every record in order, verified where the store can
 //     read(number, visit(value))         one record

@@ -31,6 +31,7 @@ class VarveStore {
     log_.set_retention({.bytes = records * record_bytes}).value();
   }
   std::uint64_t first() const { return log_.start_offset().value; }
+  void truncate_suffix(std::uint64_t end) { log_.truncate_suffix({end}).value(); }
 
   varve::Log& log() { return log_; }
 

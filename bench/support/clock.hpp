@@ -11,10 +11,10 @@
 
 namespace bench {
 
-// CLOCK_MONOTONIC in ns: the same in all processes.
-inline std::uint64_t clock_ns() noexcept {
+// In ns. CLOCK_MONOTONIC is the same in all processes.
+inline std::uint64_t clock_ns(clockid_t clock = CLOCK_MONOTONIC) noexcept {
   timespec now{};
-  ::clock_gettime(CLOCK_MONOTONIC, &now);
+  ::clock_gettime(clock, &now);
   return static_cast<std::uint64_t>(now.tv_sec) * 1'000'000'000 +
          static_cast<std::uint64_t>(now.tv_nsec);
 }

@@ -48,6 +48,15 @@ class Sample {
     took(watch.seconds(), records);
   }
 
+  // Also sets cpu_ns: the time of all threads of the process, for one record.
+  template <class Work>
+  void time_with_cpu(std::uint64_t records, Work&& work) {
+    const std::uint64_t begin = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
+    time(records, work);
+    const std::uint64_t used = clock_ns(CLOCK_PROCESS_CPUTIME_ID) - begin;
+    set("cpu_ns", static_cast<double>(used) / static_cast<double>(records));
+  }
+
   void set(Latencies& latencies) {
     set("p50_ns", latencies.percentile_ns(0.5));
     set("p99_ns", latencies.percentile_ns(0.99));
