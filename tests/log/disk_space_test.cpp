@@ -150,11 +150,13 @@ TEST_CASE("disk space: a replica erases a trim once the segment is released", "[
   options.replicator = replica.replicator;
   replica.replicator->agrees = false;
   Log log = open_log(storage, options);
-  append_batches(log, 10, {{0}, {70}});
+  append_batches(log, 10,
+                 {{0}, {50}});  // the batch with the new start is an entry, and stays whole
   REQUIRE(log.sync());
   replica.log().commit({500});
   replica.log().release({2, {100}});
-  REQUIRE(log.truncate_prefix({70}));
+  SECTION("truncate_prefix") { REQUIRE(log.truncate_prefix({70})); }
+  SECTION("a checkpoint") { REQUIRE(log.checkpoint({70}, bytes("state"))); }
   REQUIRE(log.tick());
   REQUIRE(any_file_holds(*storage, "secret"));
   replica.log().release(replica.log().end());
@@ -162,6 +164,11 @@ TEST_CASE("disk space: a replica erases a trim once the segment is released", "[
   check_holds_only(storage, {{70}, {500}});
   append_batch(log, 5);
   CHECK(replica.log().end().index == 11);
+
+  // Other replicas can still catch up from it, and it takes any checkpoint.
+  CHECK_FALSE(replica.log().is_compacted());
+  CHECK(entries_of(replica.log()).size() == 10);
+  CHECK(log.checkpoint({80}, bytes("state")));
 }
 
 TEST_CASE("disk space: a tail is found again, and erased on any storage", "[space]") {

@@ -50,8 +50,9 @@ void World::check_start(Node& node) {
   }
   const std::vector<SegmentInfo> segments = node.log->segments();
   const Offset stored = segments.empty() ? start : segments.front().offsets.begin;
-  // An image has the segment boundaries of another replica.
-  if (compacts() || stores_checkpoints() ? start > highest_trim_ : !trimmed_to_.contains(stored))
+  // An image has the segment boundaries of another replica, and erasing moves the first one.
+  if (compacts() || stores_checkpoints() || erases_at_once() ? start > highest_trim_
+                                                             : !trimmed_to_.contains(stored))
     violate(node.address() + " lacks retained records: it starts at offset " +
             std::to_string(stored.value) + ", where no replica was truncated");
 }

@@ -53,7 +53,7 @@ Result<void> Node::open() {
       std::make_shared<test::SettableEnvironment>(random(), static_cast<std::int64_t>(now_ms()));
   options.replicator = handle;
   options.delete_consumed = world.deletes_consumed();
-  options.reuse_segments = world.plan().seed % 4 != 0;
+  options.reuse_segments = !world.erases_at_once();
   if (options.delete_consumed) options.log_bytes_max = 4 * std::uint64_t{options.segment_bytes};
   auto opened = Log::open(storage, options);
   if (!opened) return opened.error();

@@ -216,6 +216,7 @@ class World {
   const Members& founders() const { return founders_; }
   unsigned write_quorum() const { return write_quorum_; }
   bool stores_checkpoints() const { return plan_.seed % 5 < 2 && !weather_.forgets; }
+  bool erases_at_once() const { return plan_.seed % 4 == 0; }
   bool deletes_consumed() const { return plan_.readers && weather_.forgets; }
   bool sleeps() const { return plan_.seed % 7 == 2 || plan_.seed % 7 == 5; }
   std::unique_ptr<raft::NodeLinks> make_links(Node& node);

@@ -220,20 +220,23 @@ Result<void> Reclaimer::rewrite_head() {
   const std::uint64_t start = version->facts->start_offset;
   if (is_closed_ || version->segments->sealed.size() == version->rolled.size()) return {};
   const SegmentMeta first = version->segments->sealed.front();
-  // Rewritten entries differ from those of other replicas, so the limits of compaction apply.
+  // A replica's segment is replaced only once replication has released it, as for compaction.
   if (first.base_offset >= start || first.end_offset <= start ||
       core_.compaction_suspended.load() ||
       limit(Deletion::compaction, with_replication_holds({}, core_)).offset < first.end_offset)
     return {};
   VARVE_TRY(free_scratch_name(versions_, first));
   auto made = copy_without_head(*core_.storage, core_.log, core_.options, first, start,
-                                *core_.storage, core_.log);
+                                *core_.storage, core_.log, core_.replicated);
   const MutexLock lock(versions_.locks.change);
   if (!made.has_value())  // retention may have been faster
     return core_.current.list()->find(first.base_offset) == first ? made.error() : Result<void>();
   if (const std::optional<Rewritten>& copy = *made) {
     VARVE_TRY(versions_.sync_names());
-    const auto changes = versions_.commit(rewrite_edit(*versions_.current(), copy->meta, {first}));
+    VersionEdit edit;  // unlike compaction it changes no entry, so it limits no checkpoint or image
+    edit.added = {copy->meta};
+    edit.replaced = {first};
+    const auto changes = versions_.commit(edit);
     if (!changes && !core_.failure.happened())
       (void)core_.storage->remove(compact_name({copy->meta.base_offset}));
     if (!changes) return is_conflict(changes.error()) ? Result<void>() : changes.error();

@@ -277,12 +277,14 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
 Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
                                                    const Options& options,
                                                    const SegmentMeta& segment, std::uint64_t start,
-                                                   StorageBackend& to, LogId to_log) {
+                                                   StorageBackend& to, LogId to_log,
+                                                   bool is_replica) {
   VARVE_TRY_ASSIGN(const Segment from,
                    Segment::open(storage, segment, log, options.index_interval_bytes));
   const SegmentFrames frames = from.frames();
   VARVE_TRY_ASSIGN(const Frame first, first_kept(from, frames.reader(), start));
-  const std::uint64_t base = can_cut(options, first, start) ? start : first.header.base_offset;
+  const std::uint64_t base =
+      !is_replica && can_cut(options, first, start) ? start : first.header.base_offset;
   if (base == segment.base_offset) return std::optional<Rewritten>();
 
   const SegmentHeader header = compacted_header(to_log, options, from.file()->header.created_ms);
@@ -299,6 +301,10 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
                          {first.position, first.header.base_offset, first.header.sequence});
   RangeCopier copier(options, *from.file(), output, segment.end_offset, base);
   auto copied = file->allocate(from.end() - first.position);  // a full disk says so before it fills
+  if (copied && is_replica)                                   // entries are looked for after it
+    copied =
+        output.append(FrameFields::like(first.header, flag_control),
+                      encode(BeginBody{meta.base_position, 0, 0}), 0, sync_lag_unknown, no_time);
   if (copied) copied = copier.copy_rest(walk, from.end());
   if (copied) copied = file->resize(output.position().value);
   if (copied) copied = output.finish();

@@ -39,10 +39,12 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
 // Durably writes the sealed `segment` without its records below `start`, which is inside it, to
 // `<base>.compact` in `to`. The copy begins at `start`, or with the whole frame that holds it if that
 // came from Log::submit, or if `options` lack its codec or key. Nullopt: nothing can be left out.
+// `is_replica`: every entry that stays is unchanged, so the copy can still serve other replicas.
 Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogId log,
                                                    const Options& options,
                                                    const SegmentMeta& segment, std::uint64_t start,
-                                                   StorageBackend& to, LogId to_log);
+                                                   StorageBackend& to, LogId to_log,
+                                                   bool is_replica = false);
 
 // Once the manifest lists the segment: writes its index, and tells DiskSpace of its tail.
 void finish_shortened(LogCore& core, const Rewritten& shortened);
