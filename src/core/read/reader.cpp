@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "read/reader_impl.hpp"
+#include "varve/detail/base/copied_record.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/kept_batches.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -285,6 +286,16 @@ bool Reader::Impl::are_kept_current(const Reader& reader) noexcept {
 bool detail::are_kept_batches_current(const Reader& reader) noexcept {
   return has_current_batches(reader);
 }
+
+Result<void> Reader::Impl::check_copy(Reader& reader) {
+  Impl& self = *reader.impl_;
+  const auto disk = self.cursor_.check_frame();
+  if (disk) return {};
+  self.set_error(disk.error());
+  return *self.error_;
+}
+
+Result<void> detail::check_copied_record(Reader& reader) { return check_copy_of(reader); }
 
 Reader::Reader(std::unique_ptr<Impl> impl) noexcept
     : impl_(std::move(impl)), cursor_(&impl_->cursor_.frame()) {}

@@ -113,10 +113,7 @@ struct SharedReader::Impl {
     if (!record) return std::optional<OwnedRecord>();
     Undo undo{reader, record->offset};
     std::optional<OwnedRecord> job = to_owned(*record);
-    if (const auto disk = reader.impl_->cursor_.check_frame(); !disk) {  // it may have read zeros
-      reader.impl_->set_error(disk.error());
-      return *reader.impl_->error_;
-    }
+    VARVE_TRY(Reader::Impl::check_copy(reader));
     unfinished.insert(unfinished.end(), job->offset);
     undo.to.reset();
     return job;
