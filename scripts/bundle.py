@@ -119,7 +119,8 @@ def make_wheel(work: Path, results: Path) -> None:
 
     # auditwheel renames libzstd.so.1 to libzstd-HASH.so.1.5.4.
     bundled = {file.name.rpartition("-")[0] for file in wheel.glob("*.libs/*")}
-    packages = [package_of(library) for library in libraries_of(build / "libvarve_python.so")
+    module = build / "python/varve/_native.abi3.so"
+    packages = [package_of(library) for library in libraries_of(module)
                 if library.name.partition(".so")[0] in bundled]
     [metadata] = wheel.glob("*.dist-info")
     write_licences([*packages, "libxxhash-dev"], metadata / "licenses/third-party")

@@ -6,13 +6,13 @@
             print(record.offset, record.value)
 """
 
+from . import _native
 from ._compaction import Compaction, CompactionReport
 from ._embedding import restore_sigbus_handler
 from ._errors import Code, Error
 from ._journal import Journal
 from ._log import Log
 from ._log_store import load_value, restart_at, store_value, sync_async
-from ._native import lib as _lib
 from ._reader import Reader
 from ._records import Checkpoint, Pin, Record, StoredRecord
 from ._shared_reader import SharedReader
@@ -21,4 +21,4 @@ from ._write_ahead import checkpoint_due, replay_now
 __all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Journal", "Log", "Pin",
            "Reader", "Record", "SharedReader", "StoredRecord", "restore_sigbus_handler"]
 __all__ += ["checkpoint_due", "load_value", "replay_now", "restart_at", "store_value", "sync_async"]
-__version__: str = _lib.varve_version().decode()
+__version__: str = _native.VERSION

@@ -1,6 +1,6 @@
 """The library's signal handler."""
 
-from ._native import lib
+from . import _native
 
 
 def restore_sigbus_handler() -> None:
@@ -8,4 +8,4 @@ def restore_sigbus_handler() -> None:
 
     Call it after faulthandler.enable() or disable(), or after installing another crash reporter.
     """
-    lib.varve_restore_sigbus_handler()
+    _native.restore_sigbus_handler()

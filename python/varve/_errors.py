@@ -2,6 +2,8 @@
 
 import enum
 
+from . import _native
+
 
 class Code(enum.IntEnum):
     """The causes that docs/reference/errors.md describes."""
@@ -43,3 +45,19 @@ class Error(Exception):
 
     def __str__(self) -> str:
         return str(self.args[1])
+
+
+def _make_error(status: int, message: bytes, damaged: range | None = None,
+                available: range | None = None, actual_end: int | None = None) -> Error | OSError:
+    """`status` is a Code, or a negated errno."""
+    text = message.decode(errors="replace")
+    if status < 0:
+        return OSError(-status, text)
+    error = Error(status, text)
+    error.damaged_offsets = damaged
+    error.available_offsets = available
+    error.actual_end = actual_end
+    return error
+
+
+_native.set_error_factory(_make_error)

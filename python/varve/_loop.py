@@ -1,113 +1,161 @@
 """Waits on an asyncio loop.
 
-The library never calls Python: an interpreter that exits ends the calling thread, and C++ then
-aborts. It queues results instead, and the loop watches one descriptor for them.
+No thread of the library calls Python, because an interpreter that exits would end that thread. The
+library queues results instead, and the loop watches one descriptor for them.
 """
 
 import itertools
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from ctypes import Array, c_int
-from typing import TYPE_CHECKING
-from weakref import WeakKeyDictionary, WeakValueDictionary
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Union
+from weakref import WeakValueDictionary
 
-from . import _arguments, _native
-from ._errors import Error
-from ._native import Handle, lib
+from . import _native
+from ._errors import Code, Error
 
 if TYPE_CHECKING:
     import asyncio
+
+# An error is a result, so that asyncio does not log one that a cancelled task left behind.
+_Result = Union[int, Exception]
+_Start = Callable[[_native.Completions, int], object]  # of an operation, with a tag
+_Work = Callable[[int], object]
+_Group = list[tuple[int, "asyncio.Future[_Result]"]]
+
+_NO_ROOM = (Code.FULL, Code.NO_SPACE)
+_QUEUE_RETRY_SECONDS = 0.05
 
 # A loop owns its Completions through add_reader, until it is closed.
 _by_loop: "WeakValueDictionary[int, Completions]" = WeakValueDictionary()
 
 
-class Wait:
-    """One pending completion."""
+def _finish(future: "asyncio.Future[_Result]", result: _Result = 0) -> None:
+    if not future.done():
+        future.set_result(result)
 
-    def __init__(self, loop: "asyncio.AbstractEventLoop", tag: int) -> None:
-        self.tag = tag
-        self.watch = Handle(lib.varve_watch_close)
-        self._loop = loop
-        # An error is a result, so that asyncio does not log one that a cancelled task left behind.
-        self._future: "asyncio.Future[int | Exception]" = loop.create_future()
 
-    def finish(self, result: int | Exception = 0) -> None:
-        if not self._future.done():
-            self._future.set_result(result)
-
-    def wake(self) -> None:
-        """Finishes it from any thread or signal handler."""
-        with suppress(RuntimeError):  # the loop is closed
-            self._loop.call_soon_threadsafe(self.finish)
-
-    async def result(self, seconds: float | None = None) -> int:
-        """Returns the first offset of an append. It is 0 for a watch, and after `seconds`."""
-        timer = None if seconds is None else self._loop.call_later(seconds, self.finish)
-        try:
-            result = await self._future
-        finally:
-            if timer:
-                timer.cancel()
-        if isinstance(result, Exception):
-            raise result
-        return result
+def _checked(result: _Result) -> int:
+    if isinstance(result, Exception):
+        raise result
+    return result
 
 
 class Completions:
     """The pending waits of one loop, for all logs."""
 
     def __init__(self, loop: "asyncio.AbstractEventLoop") -> None:
-        self.handle = Handle(lib.varve_completions_close)
+        self._queue = _native.open_completions()
         self._loop = loop
         self._tags = itertools.count()
-        self._waits: dict[int, Wait] = {}
-        self._turns: "WeakKeyDictionary[Handle, asyncio.Lock]" = WeakKeyDictionary()
-        self._lines: "WeakKeyDictionary[Handle, asyncio.Lock]" = WeakKeyDictionary()
-        descriptor = c_int()
-        lib.varve_completions_open(self.handle.pointer, descriptor)
-        loop.add_reader(descriptor.value, self._deliver)
+        self._waits: dict[int, "asyncio.Future[_Result]"] = {}
+        self._groups: dict[_Work, _Group] = {}
+        self._in_queue_lines = 0  # tasks
+        # A line exists for as long as a task is in it.
+        self._queue_lines: "WeakValueDictionary[_native.Log, asyncio.Lock]" = WeakValueDictionary()
+        self._room_lines: "WeakValueDictionary[_native.Log, asyncio.Lock]" = WeakValueDictionary()
+        loop.add_reader(_native.descriptor_of(self._queue), self._deliver)
 
-    @contextmanager
-    def expect(self) -> Iterator[Wait]:
-        """The caller starts an operation with the tag. A result after the block is dropped."""
-        wait = Wait(self._loop, next(self._tags))
-        self._waits[wait.tag] = wait
+    async def watch(self, start: _Start, seconds: float | None) -> None:
+        """Waits for the watch that `start` returns, for up to `seconds`."""
+        tag = next(self._tags)
+        future = self._waits[tag] = self._loop.create_future()
+        timer = None if seconds is None else self._loop.call_later(seconds, _finish, future)
         try:
-            yield wait
-        finally:
-            del self._waits[wait.tag]
-            wait.watch.free()
-
-    async def append(self, log: Handle, batch: "Array[_native.Record]",
-                     options: _native.AppendOptions, timeout: float | None) -> int:
-        """Returns the first offset. Waits for up to `timeout` seconds while there is no room."""
-        deadline = _arguments.Deadline(timeout)
-        while True:
+            watch = start(self._queue, tag)
             try:
-                with self.expect() as wait:
-                    await self._submit(log, lambda: lib.varve_completions_append(
-                        self.handle, wait.tag, log, batch, len(batch), options))
-                    return await wait.result()
+                _checked(await future)
+            finally:
+                del watch  # which cancels it, also if a traceback keeps this frame
+        finally:
+            del self._waits[tag]
+            if timer:
+                timer.cancel()
+
+    async def submit(self, log: _native.Log, start: _Start, timeout: float | None = 0) -> int:
+        """Starts an append or a sync, and returns its result.
+
+        It tries again for up to `timeout` seconds while there is no room.
+        """
+        deadline = _native.deadline(timeout)
+        while True:
+            tag = next(self._tags)
+            future = self._waits[tag] = self._loop.create_future()
+            try:
+                if self._in_queue_lines or not self._try(start, tag):
+                    await self._start_in_line(log, start, tag)
+                return _checked(await future)
             except Error as error:
-                if error.code not in _native.NO_ROOM or deadline.seconds_left() == 0:
+                if error.code not in _NO_ROOM or _native.seconds_left(deadline) == 0:
                     raise
-            await self._room_in_line(log, deadline.seconds_left())
+            finally:
+                del self._waits[tag]
+            await self._room_in_line(log, _native.seconds_left(deadline))
 
-    async def sync(self, log: Handle) -> None:
-        with self.expect() as wait:
-            await self._submit(log, lambda: lib.varve_completions_sync(self.handle, wait.tag, log))
-            await wait.result()
+    async def in_thread_together(self, work: _Work, number: int) -> None:
+        """Calls `work(number)` on the executor, also if the caller is cancelled.
 
-    async def _room_in_line(self, log: Handle, seconds: float | None) -> None:
+        The calls of one turn of the loop share a thread, which begins with the highest number.
+        """
+        if work not in self._groups:
+            self._groups[work] = []
+            self._loop.call_soon(self._start_group, work)
+        future = self._loop.create_future()
+        self._groups[work].append((number, future))
+        _checked(await future)
+
+    def _start_group(self, work: _Work) -> None:
+        group = sorted(self._groups.pop(work), key=lambda call: call[0], reverse=True)
+        errors: dict[int, Exception] = {}
+
+        def run() -> None:
+            for index, (number, _) in enumerate(group):
+                try:
+                    work(number)
+                except Exception as error:
+                    errors[index] = error
+
+        def finish(ran: "asyncio.Future[None]") -> None:
+            for index, (_, future) in enumerate(group):
+                if ran.cancelled():
+                    future.cancel()
+                _finish(future, errors.get(index, 0))
+
+        try:
+            self._loop.run_in_executor(None, run).add_done_callback(finish)
+        except RuntimeError as error:  # the executor is shut down, or has no thread
+            for _, future in group:
+                _finish(future, error)
+
+    def _try(self, start: _Start, tag: int) -> bool:
+        """Returns False if the log's queue is full."""
+        try:
+            start(self._queue, tag)
+        except BlockingIOError:
+            return False
+        return True
+
+    async def _start_in_line(self, log: _native.Log, start: _Start, tag: int) -> None:
+        """While the log's queue is full, appends wait in line, so that they keep their order."""
+        import asyncio
+        self._in_queue_lines += 1
+        try:
+            async with self._queue_lines.setdefault(log, asyncio.Lock()):
+                while not self._try(start, tag):
+                    # Limited, because it also waits for a full log, which the caller may not.
+                    await self.watch(partial(_native.watch_room, log), _QUEUE_RETRY_SECONDS)
+        finally:
+            self._in_queue_lines -= 1
+
+    async def _room_in_line(self, log: _native.Log, seconds: float | None) -> None:
         """Only the first in line watches, or each freed segment would make all of them try."""
         import asyncio
-        line = self._lines.setdefault(log, asyncio.Lock())
+        line = self._room_lines.setdefault(log, asyncio.Lock())
 
         async def wait() -> None:
             async with line:
                 with suppress(Error):  # the next append reports it
-                    await self._room(log, None)
+                    await self.watch(partial(_native.watch_room, log), None)
 
         waiting = asyncio.create_task(wait())
         try:
@@ -116,36 +164,14 @@ class Completions:
         finally:
             waiting.cancel()
 
-    async def _submit(self, log: Handle, start: Callable[[], object]) -> None:
-        """While the log's queue is full, appends wait in line, so that they keep their order."""
-        import asyncio
-        if log not in self._turns:
-            self._turns[log] = asyncio.Lock()
-        async with self._turns[log]:
-            while True:
-                with suppress(BlockingIOError):
-                    start()
-                    return
-                # Limited, because the watch also waits for a full log, which the caller may not.
-                await self._room(log, _native.WAIT_SLICE_MS / 1000)
-
-    async def _room(self, log: Handle, seconds: float | None) -> None:
-        with self.expect() as wait:
-            lib.varve_completions_watch_room(self.handle, wait.tag, log, wait.watch.pointer)
-            await wait.result(seconds)
-
     def _deliver(self) -> None:
-        done = _native.Completion()
-        while True:
-            try:
-                if lib.varve_completions_next(self.handle, done) == _native.END:
-                    return
-            except OSError as error:  # it is unknown whose result was dropped
-                for waiting in self._waits.values():
-                    waiting.finish(error)
-                continue
-            if wait := self._waits.get(done.tag):
-                wait.finish(_native.last_error(done.status) if done.status else done.first_offset)
+        try:
+            results = _native.take_completions(self._queue)
+        except OSError as error:  # it is unknown whose result was dropped
+            results = [(tag, error) for tag in self._waits]
+        for tag, result in results:
+            if (future := self._waits.get(tag)) is not None:
+                _finish(future, result)
 
 
 # asyncio is imported late, because that takes longer than importing all of varve.
@@ -159,17 +185,16 @@ def completions() -> Completions:
     return found
 
 
-async def run_other_tasks() -> None:
+def run_other_tasks() -> Awaitable[None]:
     import asyncio
-    await asyncio.sleep(0)
+    return asyncio.sleep(0)
+
+
+def current_task() -> object:
+    import asyncio
+    return asyncio.current_task()
 
 
 async def in_thread(work: Callable[[], object]) -> None:
     import asyncio
     await asyncio.to_thread(work)
-
-
-async def in_thread_shielded(work: Callable[[], object]) -> None:
-    """The work is done also if the caller is cancelled before it has started."""
-    import asyncio
-    await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, work))

@@ -1,63 +1,55 @@
 """Reader: an iterator over a log."""
 
 from collections.abc import Coroutine
+from functools import partial
 from typing import Any
 
-from . import _arguments, _loop
-from ._cursor import Cursor
+from . import _loop, _native
+from ._commits import Commits
 from ._errors import Code, Error
 from ._records import StoredRecord
 
 
-class Reader:
+class Reader(_native.Cursor):
     """A cursor from Log.read or Log.open_reader, for `for` and `async for`.
 
     After an iteration has caught up, another returns the newer records. After Code.CORRUPT it
-    continues behind the damage. A timeout or a cancellation skips no record. Any thread or signal
-    handler may close it.
+    continues behind the damage. A timeout or a cancellation skips no record. Threads may share it,
+    and each record goes to one of them. Any thread or signal handler may close it.
     """
-
-    def __init__(self, cursor: Cursor, follow: bool) -> None:
-        self._cursor = cursor
-        self._timeout = None if follow else 0
 
     @property
     def offset(self) -> int:
         """The offset to resume at. It remains available after close."""
-        return self._cursor.block.offset
+        return _native.reader_offset(self)
 
     @property
     def dropped(self) -> int:
         """How many records this named reader has skipped, because drop_oldest had deleted them."""
-        return self._cursor.dropped()
+        return _native.reader_dropped(self)
 
     def seek(self, offset: int) -> None:
         """Moves the reader, so that it reads `offset` next."""
-        self._cursor.seek(_arguments.integer("offset", offset))
+        _native.reader_seek(self, offset)
 
     def poll(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next record, or None after `timeout` seconds; a timeout of None has no limit.
 
         Raises Code.CLOSED if the reader is closed, or would wait for a closed log.
         """
-        deadline = _arguments.Deadline(timeout)
-        while not (record := self._cursor.block.take()):
-            if not self._cursor.fill():
-                if not (wait_ms := deadline.slice_ms()):
-                    break
-                self._cursor.wait(wait_ms)
-        return record
+        return _native.reader_poll(self, timeout)
 
     async def poll_async(self, timeout: float | None = 0) -> StoredRecord | None:
         """Like poll, but other tasks run while it waits."""
-        deadline = _arguments.Deadline(timeout)
-        # No await follows take(), so a cancellation cannot lose the record.
-        while not (record := self._cursor.block.take()):
+        deadline = _native.deadline(timeout)
+        # No await follows a read, so a cancellation cannot lose the record.
+        record = _native.reader_continue_turn(self)
+        while record is None:
             await _loop.run_other_tasks()
-            if not self._cursor.fill():
-                if (seconds := deadline.seconds_left()) == 0:
+            if (record := _native.reader_begin_turn(self)) is None:
+                if (seconds := _native.seconds_left(deadline)) == 0:
                     break
-                await self._cursor.wait_async(seconds)
+                await _loop.completions().watch(partial(_native.reader_watch, self), seconds)
         return record
 
     def commit(self, offset: int | None = None) -> None:
@@ -67,8 +59,7 @@ class Reader:
         is before the damage. If records finish later than they are read, pass the offset of the
         first unfinished one.
         """
-        cursor = self._cursor
-        cursor.commit(cursor.finished if offset is None else _arguments.integer("offset", offset))
+        self._commits().commit(self, _native.reader_finished(self) if offset is None else offset)
 
     def commit_async(self, offset: int | None = None) -> Coroutine[Any, Any, None]:
         """Like commit, but syncs on the loop's executor. A cancelled commit may be stored.
@@ -76,30 +67,21 @@ class Reader:
         It stores the position at this call, also if it is awaited after further reads. Commits
         take effect in the order in which they start, and those that wait share one sync.
         """
-        return self._cursor.commit_async(self._cursor.finished if offset is None else offset)
+        position = _native.reader_finished(self) if offset is None else offset
+        return self._commits().commit_async(self, position)
 
     def close(self) -> None:
         """Releases the reader and its name, and ends its iteration. It does not commit."""
-        self._cursor.close()
-
-    def __iter__(self) -> "Reader":
-        return self
-
-    def __next__(self) -> StoredRecord:
-        try:
-            if record := self._cursor.block.take() or self.poll(self._timeout):
-                return record
-        except Error as error:
-            if error.code != Code.CLOSED:
-                raise
-        raise StopIteration
+        _native.reader_close(self)
 
     def __aiter__(self) -> "Reader":
         return self
 
     async def __anext__(self) -> StoredRecord:
         try:
-            if record := self._cursor.block.take() or await self.poll_async(self._timeout):
+            if record := _native.reader_continue_turn(self):
+                return record
+            if record := await self.poll_async(None if _native.reader_follows(self) else 0):
                 return record
         except Error as error:
             if error.code != Code.CLOSED:
@@ -111,3 +93,8 @@ class Reader:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _commits(self) -> Commits:
+        """Made at the first use, because most readers never commit."""
+        state: dict[str, Commits] = vars(self)
+        return state.get("_order") or state.setdefault("_order", Commits())

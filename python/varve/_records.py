@@ -1,14 +1,22 @@
 """The values that a log takes and returns. Times are milliseconds since 1970 in UTC."""
 
 from collections.abc import Iterable, Mapping
-from ctypes import Array
-from dataclasses import dataclass
-from typing import Optional, Union
+from dataclasses import dataclass, fields
+from typing import Any, Optional, TypeVar, Union, cast
 
-from . import _arguments, _native
+from . import _native
 from ._arguments import Data
 
 Headers = Union[Mapping[str, Optional[Data]], Iterable[tuple[str, Optional[Data]]]]
+_Class = TypeVar("_Class", bound=type)
+
+
+def _compiled(declared: _Class) -> _Class:
+    """Returns the compiled type of stored records, with the methods of that dataclass."""
+    members = {**vars(declared), "__annotations__": declared.__annotations__}
+    for name in members.keys() - {"__dict__", "__weakref__"}:
+        setattr(_native.StoredRecord, name, members[name])
+    return cast(_Class, _native.StoredRecord)
 
 
 @dataclass(slots=True)
@@ -21,7 +29,8 @@ class Record:
     timestamp_ms: int | None = None  # None: the time of the append
 
 
-@dataclass(slots=True)
+@_compiled
+@dataclass
 class StoredRecord:
     """A copy of a record that was read."""
 
@@ -32,6 +41,9 @@ class StoredRecord:
     timestamp_ms: int
     append_time_ms: int
     epoch: int
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), tuple(getattr(self, field.name) for field in fields(self))
 
 
 @dataclass(slots=True)
@@ -54,27 +66,18 @@ class Pin:
 Batch = Iterable[Union[Record, StoredRecord, Data]]
 
 
-def _to_native(record: Record | StoredRecord | Data) -> _native.Record:
-    if not isinstance(record, (Record, StoredRecord)):
-        return _native.Record(value=_arguments.data(record))
-    result = _native.Record(_arguments.data(record.key), _arguments.data(record.value))
-    if record.headers:
-        pairs = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
-        headers = [_native.Header(_arguments.data(name), _arguments.data(value))
-                   for name, value in pairs]
-        result.headers = (_native.Header * len(headers))(*headers)
-        result.header_count = len(headers)
-    if record.timestamp_ms is not None:
-        result.timestamp_ms = _arguments.timestamp(record.timestamp_ms)
-        result.flags = _native.HAS_TIMESTAMP
-    return result
+def to_items(records: Batch) -> tuple[Record | StoredRecord | Data, ...]:
+    if type(records) is not list:  # which needs no check, and is the usual batch
+        if isinstance(records, (str, bytes, bytearray, memoryview)):
+            raise TypeError("append_batch takes a list of records; use append for one value")
+        if isinstance(records, Mapping):
+            raise TypeError("a batch cannot be a mapping, whose values would be dropped; pass "
+                            "[varve.Record(value, key) for key, value in mapping.items()]")
+    return tuple(records)
 
 
-def to_batch(records: Batch) -> "Array[_native.Record]":
-    if isinstance(records, (str, bytes, bytearray, memoryview)):
-        raise TypeError("append_batch takes a list of records; use append for one value")
-    if isinstance(records, Mapping):
-        raise TypeError("a batch cannot be a mapping, whose values would be dropped; pass "
-                        "[varve.Record(value, key) for key, value in mapping.items()]")
-    converted = [_to_native(record) for record in records]
-    return (_native.Record * len(converted))(*converted)
+def _header_pairs(headers: Headers) -> tuple[Any, ...]:
+    return tuple(headers.items() if isinstance(headers, Mapping) else headers or ())
+
+
+_native.set_record_class(Record, _header_pairs)

@@ -2,10 +2,9 @@
 
 from collections.abc import Callable
 
-from ._arguments import integer
+from . import _native
 from ._errors import Code, Error
 from ._log import Log
-from ._native import lib
 from ._records import StoredRecord
 
 
@@ -21,7 +20,7 @@ def replay_now(log: Log, restore: Callable[[bytes], object],
     Unreadable records raise Code.CORRUPT, unless `on_damage` takes that error and returns. Raises
     Code.OFFSET_OUT_OF_RANGE if records are gone and no checkpoint includes them.
     """
-    offset = integer("start", start)
+    offset = _native.checked_offset(start, "start")
     overtaken: Error | None = None
     while True:
         checkpoint = log.last_checkpoint()
@@ -31,7 +30,7 @@ def replay_now(log: Log, restore: Callable[[bytes], object],
         elif overtaken:
             raise overtaken
         elif not offset:
-            offset = lib.varve_replay_start(log._log)
+            offset = _native.replay_start(log._log)
         del checkpoint  # it may be large
         offset, overtaken = _apply_records(log, offset, apply, on_damage)
         if not overtaken:
@@ -64,4 +63,4 @@ def checkpoint_due(log: Log, bytes_min: int = 16 << 20) -> bool:
     That is when the records after the last one take `bytes_min` and as much as it does, or when the
     log or its disk is nearly full. It is False for a read-only, closed or failed log.
     """
-    return bool(lib.varve_checkpoint_due(log._log, integer("bytes_min", bytes_min)))
+    return _native.checkpoint_due(log._log, bytes_min)

@@ -1,4 +1,6 @@
 // The use and retirement of encryption keys.
+#include "c/keys.hpp"
+
 #include "c/handle.hpp"
 #include "c/status.hpp"
 
@@ -6,14 +8,10 @@ namespace c = varve::c;
 
 VARVE_C_EXPORT int varve_key_usage(const varve_log* log, uint32_t id, uint64_t* uses) {
   if (log == nullptr || uses == nullptr) return c::fail_null(__func__, "log and uses");
-  return c::shielded([&]() -> int {
-    const auto all = log->log.key_usage();
-    if (!all) return c::fail(all.error());
-    *uses = 0;
-    for (const varve::KeyUsage& usage : *all)
-      if (usage.key.id == id)
-        *uses += usage.records + (usage.checkpoint ? 1 : 0) + (usage.values ? 1 : 0);
-    return VARVE_OK;
+  return c::shielded([&] {
+    const auto counted = c::uses_of_key(log->log, id);
+    if (counted) *uses = *counted;
+    return c::status_of(counted);
   });
 }
 

@@ -1,8 +1,11 @@
 // What the C API takes from the optional modules.
 #pragma once
 
+#include <memory>
+#include <span>
 #include <string>
 
+#include "varve/c.h"
 #include "varve/compress/codecs.hpp"
 #include "varve/encrypt/keys.hpp"
 
@@ -23,5 +26,8 @@ const Modules& modules();
 
 // `option` follows VARVE_WITH_.
 Error missing_module(const std::string& feature, const std::string& option);
+
+// The first key encrypts new data.
+Result<std::shared_ptr<const Cipher>> cipher_of(std::span<const varve_key> from);
 
 }  // namespace varve::inline v0::c

@@ -1,5 +1,4 @@
 // varve_options: keys and the logger.
-#include <algorithm>
 #include <locale>
 #include <memory>
 #include <sstream>
@@ -49,34 +48,6 @@ class HandlerLogger final : public Logger {
   varve_event_handler handle_;
   void* context_;
 };
-
-// Leaves no secret in freed memory.
-struct KeyCopies {
-  std::vector<encrypt::Key> keys;
-
-  ~KeyCopies() {
-    for (encrypt::Key& key : keys)
-      for (volatile std::byte& byte : key.secret) byte = std::byte{};
-  }
-};
-
-Result<std::shared_ptr<const Cipher>> cipher_of(std::span<const varve_key> from) {
-  if (modules().make_cipher == nullptr) return missing_module("encryption", "ENCRYPT");
-  if (from.empty()) return Error(Errc::invalid_argument, "pass at least one key");
-  KeyCopies copies;
-  copies.keys.reserve(from.size());
-  for (const varve_key& key : from) {
-    encrypt::Key& copy = copies.keys.emplace_back();
-    const Bytes secret = to_bytes(key.secret).value_or(Bytes());
-    if (secret.size() != copy.secret.size())
-      return Error(Errc::invalid_argument, "the secret of key " + std::to_string(key.id) +
-                                               " must have 32 bytes, not " +
-                                               std::to_string(secret.size()));
-    copy.id = key.id;
-    std::copy(secret.begin(), secret.end(), copy.secret.begin());
-  }
-  return modules().make_cipher(copies.keys, from.front().id);
-}
 
 }  // namespace
 }  // namespace varve::inline v0::c

@@ -39,10 +39,6 @@ VARVE_C_EXPORT int varve_replay_now(const varve_log* log, uint64_t from,
   });
 }
 
-VARVE_C_EXPORT uint64_t varve_replay_start(const varve_log* log) {
-  return log == nullptr ? 0 : varve::replay_start(log->log).value;
-}
-
 VARVE_C_EXPORT int varve_checkpoint_due(const varve_log* log, uint64_t bytes_min) {
   return log != nullptr && varve::checkpoint_due(log->log, bytes_min) ? 1 : 0;
 }

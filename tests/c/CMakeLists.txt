@@ -1,4 +1,4 @@
-# The C API, from C99 and from Python.
+# The C API from C99 and from Python, and the Python package.
 enable_language(C)
 find_package(Threads REQUIRED)
 
@@ -53,13 +53,19 @@ else()
   target_link_libraries(${library} PRIVATE -Wl,--whole-archive $<TARGET_FILE:varve_c> -Wl,--no-whole-archive varve::c)
   target_link_options(${library} PRIVATE "LINKER:--version-script=${PROJECT_SOURCE_DIR}/src/c/exports.map")
 endif()
+if(CMAKE_CROSSCOMPILING) # this machine's Python cannot load the libraries
+  return()
+endif()
+
+if(NOT TARGET varve_python)
+  add_subdirectory("${PROJECT_SOURCE_DIR}/python/native" python)
+endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
-             "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
+             "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}> "${CMAKE_BINARY_DIR}/python")
 foreach(part IN ITEMS package package_asyncio package_queue package_scans package_signals
-                      package_pool package_stores)
+                      package_pool package_stores package_threads)
   varve_c_test(
-    "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
-    VARVE_C_LIBRARY=$<TARGET_FILE:${library}>
+    "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${CMAKE_BINARY_DIR}/python"
     "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"
     "VARVE_TEST_PLATFORM=${VARVE_PLATFORM}"
     $<TARGET_FILE:Python3::Interpreter> -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${part}.py")

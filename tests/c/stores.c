@@ -55,7 +55,7 @@ static void a_replay_from_the_first_offset_returns_the_error_of_apply(void) {
   uint64_t count = 0;
   uint64_t reached = 0;
   while (count < 3) OK(add_one(log, &count));
-  CHECK(varve_replay_start(log) == 1 && varve_replay_start(NULL) == 0 && count_in(log) == 3);
+  CHECK(count_in(log) == 3);
   int status = VARVE_ERROR_NO_SPACE;
   CHECK(varve_replay_now(log, 0, restore, answer_at_two, NULL, &status, &reached) == status);
   CHECK(reached == 2 && strstr(varve_last_error(), "apply"));

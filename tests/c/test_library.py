@@ -1,4 +1,4 @@
-"""usage: test_library.py LIBRARY"""
+"""usage: test_library.py LIBRARY FOLDER_OF_THE_BUILT_PACKAGE"""
 
 import os
 import re
@@ -10,6 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 LIBRARY = sys.argv.pop(1)
+PACKAGE = sys.argv.pop(1)
 
 
 def example(*arguments):
@@ -19,7 +20,7 @@ def example(*arguments):
 
 def run_program(source: str, folder: str, *arguments: str) -> str:
     environment = {**os.environ, "VARVE_C_LIBRARY": os.path.abspath(LIBRARY),
-                   "PYTHONPATH": str(ROOT / "python")}
+                   "PYTHONPATH": os.path.abspath(PACKAGE)}
     return subprocess.check_output([sys.executable, "-B", "-c", source, *arguments], cwd=folder,
                                    env=environment, text=True)
 

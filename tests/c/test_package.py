@@ -3,18 +3,21 @@
 VARVE_TEST_MODULES names the optional modules that its library has.
 """
 
+import ast
 import dataclasses
 import gc
 import inspect
 import os
 import re
+import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from types import MappingProxyType
 
 import varve
 from python_support import ROOT, Case, guide_program, values
-from varve import Code
+from varve import Code, _native
 
 MODULES = os.environ["VARVE_TEST_MODULES"].split()
 
@@ -210,17 +213,16 @@ class Package(Case):
             log, service, reading = varve.Log("log"), Service(), threading.Lock()
             log.append("a")
             service.reader = log.read()
-            # The thread stays inside a read, and has no reference to this module.
-            scope = {"sys": sys, "reading": reading, "reader": service.reader}
+            # A thread lets others run only inside a read, and has no reference to this module.
+            scope = {"reading": reading, "reader": service.reader}
             exec('''if True:
-                def stay(frame, event, _):
-                    if frame.f_code.co_name == "_strings":
-                        reading.release()
-                        __import__("time").sleep(1000)
                 def read():
-                    sys.setprofile(stay)
-                    next(reader)''', scope)
+                    reading.release()
+                    while True:
+                        reader.seek(0)
+                        next(reader)''', scope)
             reading.acquire()
+            sys.setswitchinterval(1000)
             threading.Thread(target=scope["read"], daemon=True).start()
             reading.acquire()
             if not os.fork():
@@ -271,6 +273,49 @@ class Package(Case):
         with self.fails(Code.BATCH_TOO_LARGE):
             log.append(bytes(20000))
         self.assertEqual((values(log), log.pins()), ([b"a"], {}))
+
+    def test_arguments_of_every_kind_are_converted(self):
+        class Text(str):
+            pass
+
+        log, pairs = self.open(), [("a", b"1"), ("é", None)]
+        kinds = [pairs, tuple(pairs), iter(pairs), dict(pairs), MappingProxyType(dict(pairs)),
+                 [["a", bytearray(b"1")], (Text("é"), None)]]
+        for headers in kinds:
+            log.append(Text("\udcff"), headers=headers, timestamp_ms=-2**63)
+        self.assertEqual([(record.value, record.headers, record.timestamp_ms) for record in log],
+                         [(b"\xff", pairs, -2**63)] * len(kinds))
+        for error, arguments in [
+                (ValueError, {"headers": [("a",)]}), (TypeError, {"headers": [1]}),
+                (TypeError, {"headers": {"a": 1}}), (TypeError, {"headers": 1}),
+                (TypeError, {"key": [1]}), (UnicodeEncodeError, {"key": "\ud800"}),
+                (ValueError, {"timestamp_ms": 2**63}), (TypeError, {"timestamp_ms": 1.5}),
+                (ValueError, {"expected_epoch": 2**32}), (ValueError, {"ack": None}),
+                (ValueError, {"timeout": -1}), (TypeError, {"timeout": "1"})]:
+            with self.subTest(arguments):
+                self.assertRaises(error, log.append, "b", **arguments)
+        self.assertRaises(TypeError, varve.Reader)
+        self.assertEqual(log.end_offset, len(kinds))
+
+    def test_calls_leak_no_object(self):
+        log, reader = self.open(), self.open("queue").open_reader("worker", ack="os")
+
+        def work():
+            offset = log.append(bytearray(3), key="é" * 3, headers=[("h" * 3, bytes(3))], ack="os")
+            log.append_batch([log.read_one(offset), varve.Record("v", None, {"h": "v"})], ack="os")
+            self.assertEqual(len([record.headers for record in log.read(offset)]), 3)
+            reader.commit()
+            log.readers()
+            self.assertRaises(varve.Error, log.read_one, offset + 1000)
+            self.assertRaises(TypeError, log.append_batch, [bytearray(3), 5])
+
+        counts = []
+        for _ in range(2):
+            for _ in range(300):
+                work()
+            gc.collect()
+            counts.append(sys.getallocatedblocks())
+        self.assertLess(counts[1] - counts[0], 150)
 
     def test_a_mapping_is_refused_as_a_batch(self):
         log = self.open()
@@ -351,6 +396,16 @@ class Package(Case):
             log.retire_key(1)
             self.assertEqual(log.key_usage(1), 0)
         self.assertEqual(values(self.open(keys=new)), [b"a"])
+
+    def test_the_stubs_declare_the_compiled_module(self):
+        stubs = ast.parse((ROOT / "python/varve/_native.pyi").read_text()).body
+        declared = [node for node in stubs if isinstance(node, ast.FunctionDef | ast.ClassDef)]
+        self.assertCountEqual([node.name for node in declared],
+                              [name for name, value in vars(_native).items() if callable(value)])
+        for node in declared:
+            if isinstance(node, ast.FunctionDef):
+                self.assertRaisesRegex(TypeError, f"expected {len(node.args.posonlyargs)} arg",
+                                       getattr(_native, node.name), *[None] * 20)
 
     def test_the_codes_are_those_of_the_header(self):
         header = (ROOT / "include/varve/c/status.h").read_text()

@@ -8,8 +8,7 @@ from unittest import mock
 
 import varve
 from python_support import Case, guide_program
-from varve import Code, SharedReader
-from varve._native import lib
+from varve import Code, SharedReader, _native
 
 
 class Pool(Case):
@@ -95,10 +94,43 @@ class Pool(Case):
             asyncio.run(run(jobs))
         self.assertEqual(log.readers()["pool"].offset, 41)
 
+    def test_jobs_that_end_together_keep_their_own_errors_and_survive_a_cancellation(self):
+        log = self.open()
+        log.append_batch(["job"] * 5)
+
+        async def run(jobs):
+            self.assertEqual(len(list(jobs)), 5)
+            ends = [asyncio.ensure_future(jobs.done_async(offset)) for offset in (0, 9, 2, 1)]
+            await asyncio.sleep(0)
+            ends.pop().cancel()
+            results = await asyncio.gather(*ends, return_exceptions=True)
+            self.assertEqual([result and result.code for result in results],
+                             [None, Code.INVALID_ARGUMENT, None])
+            self.assertEqual(log.readers()["pool"].offset, 3)
+            asyncio.ensure_future(jobs.done_async(3))
+            await asyncio.sleep(0)  # asyncio.run cancels it
+
+        with SharedReader(log, "pool") as jobs:
+            asyncio.run(run(jobs))
+            self.assertEqual(log.readers()["pool"].offset, 4)
+
+    def test_a_close_ends_the_waits_of_tasks_and_frees_the_name(self):
+        log = self.open()
+        jobs = SharedReader(log, "pool", follow=True)
+
+        async def run():
+            waiting = asyncio.ensure_future(anext(jobs, "ended"))
+            self.assertIsNone(await jobs.take_async(0.001))
+            await asyncio.to_thread(jobs.close)
+            return await waiting
+
+        self.assertEqual(asyncio.run(run()), "ended")
+        log.remove_reader("pool")
+
     def test_async_commits_keep_their_order_and_are_merged(self):
         log = self.open()
         log.append_batch(["job"] * 200)
-        reader, stored, commit = log.open_reader("worker"), [], lib.varve_reader_commit_at
+        reader, stored, commit = log.open_reader("worker"), [], _native.reader_commit
         list(reader)
 
         def slow_commit(handle, offset):
@@ -109,7 +141,7 @@ class Pool(Case):
         async def run():
             await asyncio.gather(*(reader.commit_async(offset) for offset in range(201)))
 
-        with mock.patch.object(lib, "varve_reader_commit_at", slow_commit):
+        with mock.patch.object(_native, "reader_commit", slow_commit):
             asyncio.run(run())
         self.assertEqual(stored, sorted(stored))
         self.assertLess(len(stored), 200)
@@ -130,10 +162,10 @@ class Pool(Case):
             await asyncio.gather(consume(), *(log.append_async(bytes(1000), ack="os", timeout=120)
                                               for _ in range(count)))
 
-        with mock.patch.object(lib, "varve_completions_append",
-                               wraps=lib.varve_completions_append) as append:
+        with mock.patch.object(_native, "start_append", wraps=_native.start_append) as append:
             asyncio.run(run())
         self.assertLess(append.call_count, 5 * count)
+        self.assertGreaterEqual(append.call_count, count)
 
     def test_a_buffer_keeps_the_newest_records_and_counts_the_others(self):
         log = self.open(log_bytes_max=1 << 16, drop_oldest=True)

@@ -1,12 +1,17 @@
-"""A reader of the Python package reads ahead, and a program cannot tell."""
+"""Scans in the Python package, beside truncations, damage, threads and signals."""
 
+import copy
 import dataclasses
+import gc
+import os
 import pickle
 import random
 import signal
 import sys
 import time
+import typing
 import unittest
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import islice, product
@@ -50,6 +55,55 @@ class Scans(Case):
         self.assertEqual(pickle.loads(pickle.dumps(first)), first)
         first.headers.append(("a", None))
         self.assertEqual(second.headers, [])
+
+    def test_a_record_can_be_made_changed_and_collected(self):
+        made = varve.StoredRecord(1, None, b"v", [("h", None)], -2, 3, epoch=4)
+        self.assertEqual(repr(made), "StoredRecord(offset=1, key=None, value=b'v', "
+                         "headers=[('h', None)], timestamp_ms=-2, append_time_ms=3, epoch=4)")
+        changed = copy.deepcopy(made)
+        changed.offset, changed.headers = 2**64 - 1, []
+        self.assertEqual(changed, dataclasses.replace(made, offset=2**64 - 1, headers=[]))
+        self.assertNotEqual(changed, made)
+        self.assertRaises(TypeError, hash, made)
+        self.assertEqual(typing.get_type_hints(varve.StoredRecord)["key"], bytes | None)
+
+        [record] = self.numbered_log(1)
+        witness = weakref.ref(held := {0})
+        record.headers.append((record, held))
+        del record, held
+        gc.collect()
+        self.assertIsNone(witness())
+
+    def test_a_record_that_the_last_release_has_pickled_is_loaded(self):
+        pickled = (b"\x80\x02cvarve._records\nStoredRecord\n)\x81N}(Voffset\nK\x01Vkey\nNVvalue\n"
+                   b"C\x01vVheaders\n]Vtimestamp_ms\nK\x02Vappend_time_ms\nK\x03"
+                   b"Vepoch\nK\x04u\x86b.")
+        self.assertEqual(pickle.loads(pickled), varve.StoredRecord(1, None, b"v", [], 2, 3, 4))
+
+    def test_one_record_is_read_at_exactly_its_offset(self):
+        log = self.open()
+        log.append_batch(varve.Record(str(i), f"k{i % 2}", {"h": None}, i) for i in range(4))
+        self.assertEqual([log.read_one(offset) for offset in range(4)], list(log))
+        log.roll()
+        log.compact()
+        for absent in (0, 4):
+            with self.fails(Code.OFFSET_OUT_OF_RANGE):
+                log.read_one(absent)
+        self.assertRaises(ValueError, log.read_one, -1)
+        with self.fails(Code.CORRUPT):
+            self.damaged_log().read_one(31)
+
+    def test_a_record_that_the_disk_loses_after_its_verification_is_not_returned(self):
+        log = self.open(segment_bytes=1 << 20)
+        log.append_batch([b"v" * 10_000] * 20)
+        reader, seen = log.read(), []
+        self.assertEqual(offsets(islice(reader, 15)), list(range(15)))
+        os.truncate(min(self.folder.glob("log/0*.log")), 155_000)
+        with self.assertRaises(OSError):
+            seen.extend(reader)
+        self.assertEqual((seen, reader.offset), ([], 15))
+        with suppress(varve.Error, OSError):
+            log.close()
 
     def test_a_reader_agrees_with_a_list_through_seeks_and_truncations(self):
         draw, log, model, at = random.Random(2), self.open(segment_bytes=1 << 16), [], 0
@@ -143,21 +197,20 @@ class Scans(Case):
                          [(i, i) for i in range(10_000)])
 
     def test_an_interrupt_during_a_read_skips_no_record(self):
-        reader = self.numbered_log(100).read()
-        reads = 0
+        log = self.open()
+        reader = log.read(follow=True)
 
-        def interrupt_some_reads(frame, event, _):
-            nonlocal reads
-            if event == "call" and frame.f_code.co_name == "_strings":
-                reads += 1
-                if reads % 3 == 1:
-                    raise KeyboardInterrupt
+        def append_and_interrupt(*_):
+            log.append_batch(["a"] * 25, ack="os")
+            raise KeyboardInterrupt
 
-        self.addCleanup(sys.setprofile, None)
+        self.addCleanup(signal.signal, signal.SIGALRM,
+                        signal.signal(signal.SIGALRM, append_and_interrupt))
         seen, interrupts = [], 0
         while len(seen) < 100:
-            sys.setprofile(interrupt_some_reads)
             try:
+                if reader.offset == log.end_offset:
+                    signal.setitimer(signal.ITIMER_REAL, 0.01)
                 seen.append(next(reader).offset)
             except KeyboardInterrupt:
                 interrupts += 1

@@ -20,14 +20,13 @@ typedef int (*varve_damage_handler)(void* context, uint64_t begin, uint64_t end)
  * if it has not applied it. Sets *reached to the offset that the state has reached, also after such
  * an error. `on_damage` and `reached` may be NULL; without `on_damage`, damage ends the replay.
  * Errors: OFFSET_OUT_OF_RANGE (`from` is above the end, or records are gone and no checkpoint
- * includes them), CORRUPT, or that of `restore`, of `apply` or of a read. */
+ * includes them), CORRUPT, or that of `restore`, of `apply` or of a read.
+ *
+ * With `from` 0 and no checkpoint, it begins at the setting first_offset, as long as the log has never
+ * deleted a record. */
 int varve_replay_now(const varve_log* log, uint64_t from, varve_restore_handler restore,
                      varve_record_handler apply, varve_damage_handler on_damage, void* context,
                      uint64_t* reached);
-
-/* Where the replay of an empty state begins if there is no checkpoint: at the setting first_offset,
- * as long as the log has never deleted a record, and otherwise at 0. varve_replay_now uses it. */
-uint64_t varve_replay_start(const varve_log* log);
 
 #define VARVE_CHECKPOINT_BYTES_MIN 16777216 /* The default of the C++ and Python APIs. */
 

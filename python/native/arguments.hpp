@@ -1,0 +1,51 @@
+// Converts arguments. A wrong type raises TypeError, and a value that does not fit ValueError.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "interpreter.hpp"
+#include "varve/named_reader.hpp"
+#include "varve/options.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::python {
+
+// `name` is for the message.
+Offset to_offset(PyObject* object, const char* name);
+std::optional<Offset> to_optional_offset(PyObject* object, const char* name);
+std::uint32_t to_uint32(PyObject* object, const char* name);
+
+Timestamp to_timestamp(PyObject* milliseconds);
+std::optional<std::chrono::milliseconds> to_expiry(PyObject* milliseconds);
+Ack to_ack(PyObject* object);
+NamedReaderOptions to_reader_options(PyObject* start, bool durable, PyObject* expiry,
+                                     PyObject* ack);
+
+// A name, a path or a setting, which has no null character.
+std::string to_text(PyObject* object);
+
+// Lends the bytes of objects, which stay valid and unchanged without the GIL. It needs the GIL to be
+// destroyed.
+class Loans {
+ public:
+  // Of a str as UTF-8, or of any object with a buffer. The caller keeps `object` alive.
+  Bytes bytes_of(PyObject* object);
+
+  // The same, but None is absent.
+  std::optional<Bytes> optional_bytes_of(PyObject* object) {
+    if (object == Py_None) return std::nullopt;
+    return bytes_of(object);
+  }
+
+  // Keeps `object` alive, and returns it.
+  PyObject* keep(Ref object) { return kept_.emplace_back(std::move(object)).get(); }
+
+ private:
+  std::vector<Ref> kept_;
+};
+
+}  // namespace varve::inline v0::python

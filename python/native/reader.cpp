@@ -1,0 +1,61 @@
+// Opens readers, and makes Cursor the base class of varve.Reader.
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "arguments.hpp"
+#include "binding.hpp"
+#include "cursor.hpp"
+#include "module.hpp"
+
+namespace varve::inline v0::python {
+namespace {
+
+Ref make_reader(PyObject* reader_class, const SharedLog& log, Reader reader, Cursor::Kind kind) {
+  return box_as<Cursor>(reinterpret_cast<PyTypeObject*>(reader_class), log, std::move(reader),
+                        kind);
+}
+
+Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, bool follows,
+              bool durable) {
+  const std::optional<Offset> from = to_optional_offset(start, "start");
+  const Visible visible = durable ? Visible::durable : Visible::committed;
+  Reader reader = without_gil(
+      [&] { return log->reader(from ? *from : log->start_offset(), {.visible = visible}); });
+  return make_reader(reader_class, log, std::move(reader), {visible, follows});
+}
+
+Ref open_reader(PyObject* reader_class, const SharedLog& log, PyObject* name, PyObject* start,
+                bool follows, bool durable, PyObject* expire_after_ms, PyObject* ack) {
+  const NamedReaderOptions options = to_reader_options(start, durable, expire_after_ms, ack);
+  const std::string position = to_text(name);
+  Reader reader = without_gil([&] { return log->open_reader(position, options); }).value();
+  return make_reader(reader_class, log, std::move(reader), {options.visible, follows, true});
+}
+
+// Null without an exception ends the iteration.
+PyObject* next_record(PyObject* reader) {
+  return shielded([&] { return Box<Cursor>::content_of(reader).value->next(); });
+}
+
+}  // namespace
+
+void add_readers(PyObject* module) {
+  add_box<Cursor>(module, "varve._native.Cursor", slot(Py_tp_iter, PyObject_SelfIter),
+                  slot(Py_tp_iternext, next_record));
+  add_function<read_from>(module, "read");
+  add_function<open_reader>(module, "open_reader");
+  add_function<&Cursor::poll>(module, "reader_poll");
+  add_function<&Cursor::begin_turn>(module, "reader_begin_turn");
+  add_function<&Cursor::continue_turn>(module, "reader_continue_turn");
+  add_function<&Cursor::watch>(module, "reader_watch");
+  add_function<&Cursor::seek>(module, "reader_seek");
+  add_function<&Cursor::commit>(module, "reader_commit");
+  add_function<&Cursor::dropped>(module, "reader_dropped");
+  add_function<&Cursor::close>(module, "reader_close");
+  add_function<&Cursor::follows>(module, "reader_follows");
+  add_function<&Cursor::offset>(module, "reader_offset");
+  add_function<&Cursor::finished>(module, "reader_finished");
+}
+
+}  // namespace varve::inline v0::python
