@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
-"""Compares the CPU time of a scan with that of sqlite3, for the same keys and values."""
+"""Compares the CPU time of the Python package's scans, reads and appends with that of its peers.
+
+It times whichever varve it can import. The rows beside LMDB need the module lmdb.
+"""
 
 import argparse
-import importlib.util
+import asyncio
+import importlib
 import os
 import random
 import sqlite3
@@ -10,76 +14,273 @@ import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Callable
-from contextlib import closing
-from functools import partial
-from pathlib import Path
+from collections.abc import Callable, Coroutine, Iterable
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
 from typing import Any
 
 import varve
 
-# The sizes of a key and a value, and the number of records.
-SHAPES = [(16, 100, 100_000), (0, 100, 100_000), (16, 1000, 30_000), (16, 100_000, 300)]
+KEY = b"key-000000004711"
+HEADERS = {"type": "order", "trace": "0af7651916cd43dd8448eb211c80319c"}
+BATCH = 1000
+INSERT = "insert into log (key, value, type, trace) values (?, ?, ?, ?)"
+
+# The timed part of a sample. It returns how many records it has handled.
+Work = Callable[[], int]
 
 
-def load(folder: Path) -> Any:
-    spec = importlib.util.spec_from_file_location("baseline", folder / "varve/__init__.py")
-    assert spec and spec.loader
-    module = sys.modules["baseline"] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+class Sample:
+    """Makes the stores of one sample in a folder of its own."""
+
+    def __init__(self, cleanup: ExitStack, count: int, value_bytes: int) -> None:
+        self.count = count
+        self.value = random.Random(1).randbytes(value_bytes)
+        self.row = (KEY, self.value, *HEADERS.values())
+        self._cleanup = cleanup
+        self._path = cleanup.enter_context(tempfile.TemporaryDirectory()) + "/data"
+
+    def log(self, filled: bool = False, headers: bool = False) -> varve.Log:
+        log = self._cleanup.enter_context(varve.Log(self._path))
+        record = varve.Record(self.value, KEY, HEADERS) if headers else varve.Record(self.value)
+        step = max(1, 20_000 // len(self.value))
+        for first in range(0, self.count if filled else 0, step):
+            log.append_batch([record] * min(step, self.count - first), ack="os")
+        log.sync()
+        return log
+
+    def lmdb(self, filled: bool = False) -> Any:
+        db = self._cleanup.enter_context(importlib.import_module("lmdb").open(
+            self._path, map_size=4 << 30, sync=False, writemap=True))
+        with db.begin(write=True) as transaction:
+            for number in range(self.count if filled else 0):
+                transaction.put(number.to_bytes(8, "big"), self.value, append=True)
+        return db
+
+    def sqlite(self, filled: bool = False) -> sqlite3.Connection:
+        db = self._cleanup.enter_context(closing(sqlite3.connect(self._path)))
+        db.executescript("pragma journal_mode=wal; pragma synchronous=off;"
+                         "create table log (id integer primary key, key, value, type, trace)")
+        with db:
+            db.executemany(INSERT, [self.row] * (self.count if filled else 0))
+        return db
+
+    def file(self) -> int:
+        file = self._cleanup.enter_context(open(self._path, "wb"))
+        return file.fileno()
+
+    def offsets(self) -> list[int]:
+        return random.Random(2).choices(range(self.count), k=self.count)
+
+    def records_in(self, sizes: Iterable[int]) -> int:
+        return sum(sizes) // len(self.value)
 
 
-def fill(folder: str, key_bytes: int, value_bytes: int, count: int) -> None:
-    data = random.Random(1).randbytes
-    rows = [(data(key_bytes) or None, data(value_bytes)) for _ in range(count)]
-    step = 100_000 // value_bytes
-    with varve.Log(f"{folder}/log") as log:
-        for first in range(0, count, step):
-            log.append_batch([varve.Record(value, key) for key, value in rows[first:first + step]],
-                             ack="os")
-    with closing(sqlite3.connect(f"{folder}/db")) as db, db:
-        db.execute("create table records (id integer primary key, key blob, value blob)")
-        db.executemany("insert into records (key, value) values (?, ?)", rows)
+def append(sample: Sample) -> Work:
+    log, value = sample.log(), sample.value
+
+    def work() -> int:
+        for _ in range(sample.count):
+            log.append(value, ack="os")
+        return int(log.end_offset)
+    return work
 
 
-def scan_sqlite(folder: str) -> int:
-    with closing(sqlite3.connect(f"{folder}/db")) as db:
-        return sum(len(row[2]) for row in db.execute("select id, key, value from records"))
+def append_lmdb(sample: Sample) -> Work:
+    db, value = sample.lmdb(), sample.value
+
+    def work() -> int:
+        for number in range(sample.count):
+            with db.begin(write=True) as transaction:
+                transaction.put(number.to_bytes(8, "big"), value, append=True)
+        return int(db.stat()["entries"])
+    return work
 
 
-def scan_log(package: Any, folder: str) -> int:
-    with package.Log(f"{folder}/log", access="read_only") as log:
-        return sum(len(record.value) for record in log)
+def batches(sample: Sample) -> Work:
+    log, value = sample.log(), sample.value
+    return lambda: sum(
+        len(log.append_batch([varve.Record(value, KEY, HEADERS) for _ in range(BATCH)], ack="os"))
+        for _ in range(sample.count // BATCH))
 
 
-def cpu_seconds(scan: Callable[[], int], expected_bytes: int) -> float:
-    start = time.process_time()
-    if scan() != expected_bytes:
-        sys.exit("a scan missed records")
-    return time.process_time() - start
+def batches_sqlite(sample: Sample) -> Work:
+    db = sample.sqlite()
+
+    def work() -> int:
+        for _ in range(sample.count // BATCH):
+            with db:
+                db.executemany(INSERT, [sample.row] * BATCH)
+        return db.total_changes
+    return work
+
+
+def scan(sample: Sample) -> Work:
+    log = sample.log(filled=True)
+    return lambda: sample.records_in(len(record.value or b"") for record in log)
+
+
+def scan_lmdb(sample: Sample) -> Work:
+    db = sample.lmdb(filled=True)
+    return lambda: sample.records_in(len(value or b"") for _, value in db.begin().cursor())
+
+
+def scan_headers(sample: Sample) -> Work:
+    log = sample.log(filled=True, headers=True)
+    return lambda: sum(len(record.headers) == len(HEADERS) for record in log)
+
+
+def scan_sqlite(sample: Sample) -> Work:
+    db = sample.sqlite(filled=True)
+    return lambda: sample.records_in(len(row[2]) for row in db.execute("select * from log"))
+
+
+def read_first(sample: Sample) -> Work:
+    log, offsets = sample.log(filled=True), sample.offsets()
+    return lambda: sample.records_in(len(next(log.read(at)).value or b"") for at in offsets)
+
+
+def read_one(sample: Sample) -> Work:
+    log, offsets = sample.log(filled=True), sample.offsets()
+    return lambda: sample.records_in(len(log.read_one(at).value or b"") for at in offsets)
+
+
+def read_lmdb(sample: Sample) -> Work:
+    db, offsets = sample.lmdb(filled=True), sample.offsets()
+    return lambda: sample.records_in(len(db.begin().get(at.to_bytes(8, "big"))) for at in offsets)
+
+
+def in_tasks(count: int, task: Callable[[], Coroutine[Any, Any, int]]) -> Work:
+    async def gather() -> int:
+        return sum(await asyncio.gather(*(task() for _ in range(count))))
+    return lambda: asyncio.run(gather())
+
+
+def pool(sample: Sample) -> Work:
+    jobs = varve.SharedReader(sample.log(filled=True), "pool", ack="os")
+
+    async def task() -> int:
+        done = 0
+        async for job in jobs:
+            await jobs.done_async(job.offset)
+            done += 1
+        return done
+    return in_tasks(16, task)
+
+
+def pool_by_hand(sample: Sample) -> Work:
+    """An asyncio.Queue, and one write of the position for each job."""
+    jobs: asyncio.Queue[int] = asyncio.Queue()
+    file = sample.file()
+    for number in range(sample.count):
+        jobs.put_nowait(number)
+
+    async def task() -> int:
+        done = 0
+        while not jobs.empty():
+            job = await jobs.get()
+            await asyncio.sleep(0)
+            os.pwrite(file, job.to_bytes(8, "big"), 0)
+            done += 1
+        return done
+    return in_tasks(16, task)
+
+
+def durable_tasks(sample: Sample) -> Work:
+    log = sample.log()
+
+    async def task() -> int:
+        return len([await log.append_async(sample.value) for _ in range(sample.count // 64)])
+    return in_tasks(64, task)
+
+
+def durable_tasks_by_hand(sample: Sample) -> Work:
+    """A future for each record, and one write and one sync for all that wait."""
+    file = sample.file()
+    waiting: list[tuple[bytes, asyncio.Future[None]]] = []
+    flushers: list[asyncio.Task[None]] = []
+
+    async def flush() -> None:
+        while group := waiting[:]:
+            waiting.clear()
+            os.write(file, b"".join(value for value, _ in group))
+            await asyncio.to_thread(os.fdatasync, file)
+            for _, future in group:
+                future.set_result(None)
+        flushers.clear()
+
+    async def task() -> int:
+        loop = asyncio.get_running_loop()
+        for _ in range(sample.count // 64):
+            waiting.append((sample.value, future := loop.create_future()))
+            if not flushers:
+                flushers.append(loop.create_task(flush()))
+            await future
+        return sample.count // 64
+    return in_tasks(64, task)
+
+
+@dataclass(frozen=True)
+class Row:
+    name: str
+    ours: Callable[[Sample], Work]
+    peer_name: str
+    peer: Callable[[Sample], Work]
+    count: int
+    aim: float | None = None  # the most that varve's time may be of the peer's
+    value_bytes: int = 100
+
+
+ROWS = [
+    Row("append", append, "lmdb", append_lmdb, 100_000, 0.5),
+    Row("batch-headers", batches, "sqlite3", batches_sqlite, 50_000, 0.5),
+    Row("scan", scan, "lmdb", scan_lmdb, 300_000, 1),
+    Row("scan-1kb", scan, "lmdb", scan_lmdb, 30_000, value_bytes=1000),
+    Row("scan-100kb", scan, "lmdb", scan_lmdb, 300, value_bytes=100_000),
+    Row("scan-headers", scan_headers, "sqlite3", scan_sqlite, 50_000),
+    Row("point-read", read_first, "lmdb", read_lmdb, 100_000, 2),
+    Row("read-one", read_one, "lmdb", read_lmdb, 100_000, 2),
+    Row("pool-async", pool, "by hand", pool_by_hand, 10_000, 4),
+    Row("append-async", durable_tasks, "by hand", durable_tasks_by_hand, 9600, 2.5),
+]
+
+
+def cpu_ns(row: Row, prepare: Callable[[Sample], Work]) -> float:
+    """For one record, in all threads."""
+    with ExitStack() as cleanup:
+        work = prepare(Sample(cleanup, row.count, row.value_bytes))
+        start = time.process_time_ns()
+        handled = work()
+        elapsed = time.process_time_ns() - start
+    if handled != row.count:
+        sys.exit(f"{row.name}: {prepare.__name__} has handled {handled} of {row.count} records")
+    return elapsed / row.count
+
+
+def judge(row: Row, rounds: int) -> str:
+    try:
+        samples = [(cpu_ns(row, row.peer), cpu_ns(row, row.ours)) for _ in range(rounds)]
+    except ModuleNotFoundError as error:
+        return f"skipped: it needs the module {error.name}"
+    peer, ours = (statistics.median(times) for times in zip(*samples))
+    figures = f"varve {ours:6.0f} ns, {row.peer_name:7} {peer:6.0f} ns, ratio {ours / peer:.2f}"
+    if row.aim is None:
+        return figures
+    return f"{figures}, aim {row.aim}: {'met' if ours / peer <= row.aim else 'missed'}"
 
 
 def main() -> None:
+    names = [row.name for row in ROWS]
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--baseline", type=Path, help="the python folder of another release")
+    parser.add_argument("--only", nargs="+", metavar="ROW", choices=names, default=names,
+                        help=", ".join(names))
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    scans: dict[str, Callable[[str], int]] = {"sqlite3": scan_sqlite,
-                                              "varve": partial(scan_log, varve)}
-    if options.baseline:
-        os.environ.setdefault("VARVE_C_LIBRARY",
-                              str(Path(varve.__file__).with_name("libvarve_python.so")))
-        scans["baseline"] = partial(scan_log, load(options.baseline))
-    for key_bytes, value_bytes, count in SHAPES:
-        with tempfile.TemporaryDirectory() as folder:
-            fill(folder, key_bytes, value_bytes, count)
-            rounds = [[cpu_seconds(partial(scan, folder), count * value_bytes)
-                       for scan in scans.values()] for _ in range(options.rounds)]
-        medians = [statistics.median(times) for times in zip(*rounds)]
-        print(f"key {key_bytes} B, value {value_bytes} B:",
-              ", ".join(f"{name} {seconds / count * 1e9:.0f} ns ({seconds / medians[0]:.2f})"
-                        for name, seconds in zip(scans, medians)))
+    if options.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    for row in ROWS:
+        if row.name in options.only:
+            print(f"{row.name:14}", judge(row, options.rounds), flush=True)
 
 
 if __name__ == "__main__":
