@@ -9,11 +9,11 @@ from conan.tools.files import copy, load, rmdir
 
 required_conan_version = ">=2.0"
 
-JSON = ["date", "fmt", "nlohmann_json", "utfcpp"]
+JSON = ["fmt", "nlohmann_json", "simdjson", "utfcpp"]
 
 # For each with_NAME option: the modules that it turns on, and the packages that it needs.
 PARTS = {
-    "cli": ([], ["cli11", *JSON]),
+    "cli": ([], ["cli11", "date", *JSON]),
     "c": ([], []),
     "compress": ([], ["lz4", "snappy", "zlib", "zstd"]),
     "encrypt": ([], ["openssl", "utfcpp"]),
@@ -47,6 +47,7 @@ VERSIONS = {
     "protobuf": ">=3.21",
     "pugixml": ">=1.11 <2",
     "re2": ">=20220601",
+    "simdjson": ">=3.0.1 <5",
     "snappy": ">=1.1 <2",
     "utfcpp": ">=3.2 <5",
     "varve-libraft": "0.22.1",

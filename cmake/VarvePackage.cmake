@@ -26,6 +26,7 @@ file(GLOB varve_notices
      /usr/share/doc/libasio-dev/copyright /usr/share/doc/libboost1.*[0-9]-dev/copyright
      /usr/share/doc/libcli11-dev/copyright /usr/share/doc/libfmt-dev/copyright
      /usr/share/doc/libhowardhinnant-date-dev/copyright /usr/share/doc/libraft-dev/copyright
+     /usr/share/doc/libsimdjson-dev/copyright
      /usr/share/doc/libspdlog-dev/copyright /usr/share/doc/libutfcpp-dev/copyright
      /usr/share/doc/libxxhash-dev/copyright /usr/share/doc/nlohmann-json3-dev/copyright)
 if(NOT varve_notices)

@@ -119,7 +119,7 @@ MAY_READ_ERROR_TEXT = {
     "src/common/legacy_error_texts.hpp",
     # Another library has no code for the cause: librdkafka, gRPC, nlohmann/json.
     "src/cli/client/client.cpp", "src/cli/client/report.cpp", "src/grpc/client.cpp",
-    "src/cli/serve/config_file.cpp", "src/json/record_json.cpp",
+    "src/cli/serve/config_file.cpp",
     # They rewrite names in a message, and nothing else depends on the result.
     f"{DETAIL}/base/error_names.hpp", "src/cluster/node/base/transport.cpp",
     "src/cli/serve/settings.cpp", "src/cli/serve/oauth_settings.cpp",

@@ -8,7 +8,7 @@ if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then boost_package=libbo
 
 core_packages=(g++ cmake ninja-build ccache libxxhash-dev)
 build_packages=("${core_packages[@]}" pkg-config libfmt-dev libcli11-dev
-  nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
+  nlohmann-json3-dev libsimdjson-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
   libcurl4-openssl-dev libpugixml-dev libisal-dev libre2-dev libspdlog-dev librdkafka-dev "$boost_package"
   libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)

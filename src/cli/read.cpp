@@ -103,10 +103,13 @@ Printer::Next Printer::print(const RecordView& record) {
   // Where none was there yet the reader began at the end, and what comes next may be earlier.
   if (from_time_ && record.timestamp < *from_time_) return Next::go_on;
   from_time_.reset();
-  if (command_.output.json)
-    line_ = json_of(record).dump();
-  else
+  if (command_.output.json) {
+    line_ = '{';
+    json_form::write_fields(line_, record);
+    line_ += '}';
+  } else {
     format_record_line(command_.output, record.key, record.value, line_);
+  }
   if (!output_.line(line_)) return Next::stop;
   return ++printed_ == command_.max ? Next::stop : Next::go_on;
 }

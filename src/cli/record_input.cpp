@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -116,24 +117,44 @@ Result<std::optional<InputRecord>> RecordInput::next_json() {
       return error_here(Errc::invalid_argument, "the input ends before the ] of its array");
     return std::optional<InputRecord>();
   }
+  if (std::optional<InputRecord> input = take_json_line()) return input;
   const std::optional<std::size_t> end = find_json_end();
   if (!end && !ended_) {
     if (rest().size() > limits_.text_bytes()) return too_large();
     return std::optional<InputRecord>();
   }
   const std::string_view text = rest().substr(0, end.value_or(std::string_view::npos));
-  Result<JsonRecord> record = parse_record_json(text, limits_);
+  Result<JsonRecord> record = parse_record_json(parser_, text, limits_);
   if (!record && record.error() == Errc::batch_too_large) return too_large();
   if (!record)
     return error_here(
         Errc::invalid_argument,
         record.error().context() + " (--json expects the output of 'varve read --json')");
-  Parsed& parsed = parsed_.emplace_back();
-  parsed.owner = *std::move(record);
-  const InputRecord input{parsed.owner.view(parsed.headers), line_, text.size(),
-                          parsed.owner.partition};
+  const InputRecord input = keep(*std::move(record), text.size());
   consume(text.size());
   return std::optional(input);
+}
+
+// Takes the rest of the line if that is exactly one record, which saves the search for its end.
+// Each line is tried once, however many records it has.
+std::optional<InputRecord> RecordInput::take_json_line() {
+  if (scanned_ > 0 || std::exchange(tried_line_, line_) == line_) return std::nullopt;
+  const std::size_t end = rest().find('\n');
+  const std::string_view text = rest().substr(0, end);
+  if (end == std::string_view::npos || !(text.ends_with('}') || text.ends_with("}\r")))
+    return std::nullopt;
+  Result<JsonRecord> record = parse_record_json(parser_, text, limits_);
+  if (!record) return std::nullopt;
+  const InputRecord input = keep(*std::move(record), text.size());
+  consumed_ += end + 1;
+  ++line_;
+  return input;
+}
+
+InputRecord RecordInput::keep(JsonRecord record, std::size_t text_bytes) {
+  Parsed& parsed = parsed_.emplace_back();
+  parsed.owner = std::move(record);
+  return {parsed.owner.view(parsed.headers), line_, text_bytes, parsed.owner.partition};
 }
 
 // Skips white space, byte order marks and the punctuation of an array of records.

@@ -64,6 +64,8 @@ class RecordInput {
 
   Result<std::optional<InputRecord>> next_line();
   Result<std::optional<InputRecord>> next_json();
+  std::optional<InputRecord> take_json_line();
+  InputRecord keep(JsonRecord record, std::size_t text_bytes);
   Record split_key(std::string_view line);
   bool skip_to_json_record();
   std::optional<std::size_t> find_json_end();
@@ -80,6 +82,8 @@ class RecordInput {
   std::size_t scanned_ = 0;   // bytes of rest() known not to end a record
   std::uint64_t line_ = 1;    // of rest()
   bool ended_ = false;
+  JsonParser parser_;
+  std::uint64_t tried_line_ = 0;  // the last that take_json_line() has looked at
   JsonScan scan_;
   bool in_array_ = false;
   std::deque<Parsed> parsed_;

@@ -71,8 +71,8 @@ varve_add_component(
   SOURCES ${sources}
   HEADERS ${headers}
   REQUIRES auth
-  FIND_STATIC_DEPENDENCIES "OpenSSL 3" "fmt 9"
-  PKG_CONFIG_STATIC_REQUIRES "libssl" "libcrypto" "fmt")
+  FIND_STATIC_DEPENDENCIES "OpenSSL 3" "fmt 9" "simdjson"
+  PKG_CONFIG_STATIC_REQUIRES "libssl" "libcrypto" "fmt" "simdjson")
 target_link_libraries(
   varve_http
   PUBLIC varve::stream varve::auth

@@ -103,11 +103,13 @@ void EventStream::write_events(std::string& out) {
       if (has_id) write_id(out);
       out += "data: ";
     }
-    const std::string_view piece = std::string_view(entry.text).substr(entry_sent_, piece_bytes);
+    const std::string_view piece = std::string_view(page_->text)
+                                       .substr(entry.begin, entry.size)
+                                       .substr(entry_sent_, piece_bytes);
     out += piece;
     entry_sent_ += piece.size();
-    if (entry_sent_ < entry.text.size()) return;
-    out += '\n';
+    if (entry_sent_ < entry.size) return;
+    out += "\n\n";
     if (has_id) write_tagged_id(out);
     entry_sent_ = 0;
     ++entry_;

@@ -19,11 +19,35 @@ void refuse_wide_request(std::string_view text) {
 }
 
 InputJson parse_input(std::string_view text) {
+  json_form::JsonParser parser;
+  return to_tree(parse_input(parser, text));
+}
+
+const json_form::JsonValue& parse_input(json_form::JsonParser& parser, std::string_view text) {
   refuse_wide_request(text);
-  text = common::without_mark(text);
-  if (const auto checked = json_form::check_json(text, {.depth = 32}); !checked)
-    throw Failure(400, "invalid_json", checked.error().context());
-  return InputJson::parse(text);
+  const auto parsed = parser.parse(text);
+  if (!parsed) throw Failure(400, "invalid_json", parsed.error().context());
+  return **parsed;
+}
+
+InputJson to_tree(const json_form::JsonValue& value) {
+  using Kind = json_form::JsonValue::Kind;
+  if (value.kind == Kind::null) return nullptr;
+  if (value.kind == Kind::boolean) return value.text == "true";
+  if (value.kind == Kind::string) return std::string(value.text);
+  if (const auto number = value.integer())
+    return value.text.starts_with('-') ? InputJson(*number)
+                                       : InputJson(static_cast<std::uint64_t>(*number));
+  if (value.kind == Kind::number) return InputJson::parse(value.text, nullptr, false);
+  InputJson tree(value.kind == Kind::array ? InputJson::value_t::array
+                                           : InputJson::value_t::object);
+  for (const json_form::JsonValue& item : value) {
+    if (value.kind == Kind::array)
+      tree.push_back(to_tree(item));
+    else
+      tree[std::string(item.name)] = to_tree(item);
+  }
+  return tree;
 }
 
 std::optional<std::int64_t> to_integer(std::string_view text) {

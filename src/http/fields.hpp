@@ -10,6 +10,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "json/json_parser.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/topics.hpp"
 
@@ -23,6 +24,10 @@ void refuse_wide_request(std::string_view text);
 
 // Parses one value of at most 32 levels, which may have a byte order mark.
 InputJson parse_input(std::string_view text);
+
+// The two steps of parse_input(), for a caller that also needs the text of a value.
+const json_form::JsonValue& parse_input(json_form::JsonParser& parser, std::string_view text);
+InputJson to_tree(const json_form::JsonValue& value);
 
 std::optional<std::int64_t> to_integer(std::string_view text);
 

@@ -6,10 +6,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "common/text.hpp"
 #include "http/append.hpp"
 #include "http/message.hpp"
-#include "json/json_text.hpp"
+#include "json/json_writer.hpp"
 #include "stream/admin/topic_replication.hpp"
 
 namespace varve::inline v0::http {
@@ -18,23 +17,26 @@ namespace {
 constexpr std::size_t reply_bytes = 512 << 10;
 
 // Other clients may have stored anything in the header.
-std::string metadata_of(const std::optional<Header>& header) {
-  if (!header || !header->value) return "null";
-  const std::string_view stored = text(*header->value);
-  if (!json_form::check_json(stored, {.depth = 32})) return json_form::json_of(stored).dump();
-  return json_form::compact_json(stored);
+void write_metadata(std::string& out, const std::optional<Bytes>& stored,
+                    json_form::JsonParser& parser) {
+  if (stored) {
+    if (const auto parsed = parser.parse(text(*stored))) return (*parsed)->write_compact(out);
+  }
+  json_form::write_data(out, stored);
 }
 
-std::string format_message(const RecordView& record, std::int32_t partition) {
-  const std::optional<Header> level = record.headers.find("level");
-  std::string line = to_line({{"partition", partition},
-                              {"offset", record.offset.value},
-                              {"timestamp", record.timestamp.time_since_epoch().count()},
-                              {"level", level ? json_form::json_of(level->value) : Json()},
-                              {"message", json_form::json_of(record.value)}});
-  // The metadata goes in as text, before "}\n": a tree would round its numbers.
-  line.insert(line.size() - 2, R"(,"metadata":)" + metadata_of(record.headers.find("metadata")));
-  return line;
+void write_message(std::string& out, const RecordView& record, std::int32_t partition,
+                   json_form::JsonParser& parser) {
+  json_form::write_integer(out, R"({"partition":)", partition);
+  json_form::write_integer(out, R"(,"offset":)", record.offset.value);
+  json_form::write_integer(out, R"(,"timestamp":)", record.timestamp.time_since_epoch().count());
+  out += R"(,"level":)";
+  json_form::write_data(out, record.headers.find("level").value_or(Header{}).value);
+  out += R"(,"message":)";
+  json_form::write_data(out, record.value);
+  out += R"(,"metadata":)";
+  write_metadata(out, record.headers.find("metadata").value_or(Header{}).value, parser);
+  out += '}';
 }
 
 // Collects the messages of a time range from the parts of each partition that can hold it, up to the
@@ -90,9 +92,10 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       return finish(fmt::format(R"("{}:{}")", index_, offset_));
     PageRequest request{.from = partitions_[index_].id, .offset = offset_, .records_max = left_};
     request.end = part_end_;
-    request.format = [from = start_, to = end_](const RecordView& record, std::int32_t partition) {
+    request.format = [from = start_, to = end_, parser = std::make_shared<json_form::JsonParser>()](
+                         std::string& out, const RecordView& record, std::int32_t partition) {
       const std::int64_t time = record.timestamp.time_since_epoch().count();
-      return time >= from && time < to ? format_message(record, partition) : std::string();
+      if (time >= from && time < to) write_message(out, record, partition, *parser);
     };
     const auto received = [self = shared_from_this()](const PagePtr& page) { self->add(*page); };
     call_.context().pages->read(std::move(request), call_.then<PagePtr>(received));
@@ -146,7 +149,7 @@ json_form::JsonRecord record_of_message(const Fields& fields, const std::string&
     record.timestamp = *time;
   }
   if (auto level = fields.text("level")) record.headers.push_back({"level", std::move(level)});
-  if (metadata != "null") record.headers.push_back({"metadata", metadata});
+  if (!metadata.empty()) record.headers.push_back({"metadata", metadata});
   return record;
 }
 
@@ -163,15 +166,16 @@ void JsonCall::parse(std::string_view line, const std::string& default_topic) {
   if (closes) throw Failure(400, "invalid_json", "this port does not speak HTTP");
   spend_rate();
   hold_memory(line.size());
-  request_ = std::make_shared<const InputJson>(parse_input(line));
+  json_form::JsonParser parser;
+  const json_form::JsonValue& parsed = parse_input(parser, line);
+  request_ = std::make_shared<const InputJson>(to_tree(parsed));
   const Fields fields(*request_);
   const std::string action = fields.required_text("action");
   for (const std::string_view known : {"write", "read", "login"})
     if (action == known) name = known;
   if (name != action || name == "unknown")
     throw invalid_field("action", "must be write, read or login");
-  metadata_ = json_form::compact_json(
-      json_form::find_field(common::without_mark(line), "metadata").value_or("null"));
+  if (fields.find("metadata") != nullptr) parsed.find("metadata")->write_compact(metadata_);
   topic_name = fields.text("topic").value_or(default_topic);
   traceparent = fields.text("traceparent").value_or("");
   if (name == "write") request_kind = stream::CompletedRequest::Kind::produce;

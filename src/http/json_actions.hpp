@@ -36,7 +36,7 @@ class JsonCall final : public Call {
   const std::uint32_t turn_;
   const std::function<void()> wake_;
   std::shared_ptr<const InputJson> request_;
-  std::string metadata_;  // as text, because `request_` has rounded its numbers
+  std::string metadata_;  // as text, because `request_` has rounded its numbers; empty for null
 };
 
 }  // namespace varve::inline v0::http

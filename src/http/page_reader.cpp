@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
-#include "http/failure.hpp"
+#include "json/json_writer.hpp"
 #include "stream/format/records.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -29,6 +27,17 @@ bool has_leader(const stream::Service& service, const stream::TopicPartition& of
   return !topic || index >= topic->partitions.size() || topic->partitions[index].leader >= 0;
 }
 
+void add_record(Page& page, const PageRequest& request, const RecordView& record) {
+  const std::size_t before = page.text.size();
+  if (before > 0) page.text += ',';
+  const std::size_t begin = page.text.size();
+  request.format(page.text, record, request.from.partition);
+  const std::size_t size = page.text.size() - begin;
+  if (size == 0) return page.text.resize(before);
+  page.lease.add(size + 2 * sizeof(Page::Entry));
+  page.entries.push_back({static_cast<std::int64_t>(record.offset.value), begin, size});
+}
+
 void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
                std::size_t bytes_max) {
   page.status = std::move(fetched.status);
@@ -46,11 +55,7 @@ void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition 
     page.next_offset = std::min(records.next_offset(), request.end);
     const std::optional<RecordView>& record = *next;
     if (!record || static_cast<std::int64_t>(record->offset.value) >= request.end) return;
-    std::string formatted = request.format(*record, request.from.partition);
-    if (formatted.empty()) continue;
-    formatted.shrink_to_fit();
-    page.lease.add(formatted.size() + 2 * sizeof(Page::Entry));
-    page.entries.push_back({static_cast<std::int64_t>(record->offset.value), std::move(formatted)});
+    add_record(page, request, *record);
   }
 }
 
@@ -58,24 +63,26 @@ PagePtr make_page(const PageRequest& request, stream::FetchedPartition fetched,
                   const std::shared_ptr<net::MemoryPool>& memory) {
   const auto page = std::make_shared<Page>(memory);
   const std::size_t limit = memory->used() < memory->limit() / 2 ? page_bytes : small_page_bytes;
-  if (!detail::guarded([&] { fill_page(*page, request, std::move(fetched), limit); }))
-    page->status = {stream::Errc::unknown_server_error, "out of memory"};
+  const auto fill = [&] {
+    fill_page(*page, request, std::move(fetched), limit);
+    page->text.shrink_to_fit();
+  };
+  if (!detail::guarded(fill)) page->status = {stream::Errc::unknown_server_error, "out of memory"};
   return page;
 }
 
 }  // namespace
 
 void append_elements(std::string& array, const Page& page) {
-  for (const Page::Entry& entry : page.entries) {
-    if (!array.ends_with('[')) array += ',';
-    array.append(entry.text, 0, entry.text.size() - 1);
-  }
+  if (!page.text.empty() && !array.ends_with('[')) array += ',';
+  array += page.text;
 }
 
-std::string format_record(const RecordView& record, std::int32_t partition) {
-  Json json = json_form::json_of(record);
-  json["partition"] = partition;
-  return to_line(json);
+void format_record(std::string& out, const RecordView& record, std::int32_t partition) {
+  out += '{';
+  json_form::write_fields(out, record);
+  json_form::write_integer(out, R"(,"partition":)", partition);
+  out += '}';
 }
 
 PageReader::PageReader(stream::Service& service, std::shared_ptr<net::Mailbox> mailbox,

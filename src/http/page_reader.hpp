@@ -24,11 +24,13 @@ namespace varve::inline v0::http {
 struct Page {
   struct Entry {
     std::int64_t offset = 0;
-    std::string text{};
+    std::size_t begin = 0;  // in `text`
+    std::size_t size = 0;
   };
   explicit Page(std::shared_ptr<net::MemoryPool> pool) : lease(std::move(pool)) {}
 
   stream::Status status{};
+  std::string text{};  // the records, with commas between them
   std::vector<Entry> entries{};
   std::int64_t next_offset = 0;
   std::int64_t start_offset = 0;
@@ -37,11 +39,11 @@ struct Page {
 };
 using PagePtr = std::shared_ptr<const Page>;
 
-// Adds the page's lines to a JSON array that is being written.
+// Adds the page's records to a JSON array that is being written.
 void append_elements(std::string& array, const Page& page);
 
-// A record in the form of `varve read --json` with its partition, and a newline.
-std::string format_record(const RecordView& record, std::int32_t partition);
+// Appends a record in the form of `varve read --json` with its partition.
+void format_record(std::string& out, const RecordView& record, std::int32_t partition);
 
 struct PageRequest {
   stream::TopicPartition from{};
@@ -49,8 +51,9 @@ struct PageRequest {
   stream::Isolation isolation = stream::Isolation::read_committed;
   bool wait = false;  // for records to arrive; the page may still be empty
   std::size_t records_max = std::numeric_limits<std::size_t>::max();
-  // Runs on the reader's thread. An empty result skips the record.
-  std::function<std::string(const RecordView&, std::int32_t partition)> format = format_record;
+  // Runs on the reader's thread. It skips a record by appending nothing.
+  std::function<void(std::string& out, const RecordView&, std::int32_t partition)> format =
+      format_record;
   std::int64_t end = std::numeric_limits<std::int64_t>::max();  // no record at or after it is read
 };
 

@@ -1,5 +1,6 @@
 #include "http/record_body.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,16 +9,55 @@
 #include "http/failure.hpp"
 #include "http/fields.hpp"
 #include "http/message.hpp"
-#include "json/json_text.hpp"
 #include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::http {
 namespace {
 
 using json_form::DataFormat;
-using json_form::skip_space;
-using json_form::take_mark;
-using json_form::take_value;
+
+// These four find where the parts of a body end, so that an error can name its record. They do not
+// validate: any text is safe, and a value that is cut short takes all of it.
+
+void skip_space(std::string_view& rest) {
+  rest.remove_prefix(std::min(rest.find_first_not_of(" \t\r\n"), rest.size()));
+}
+
+bool take_mark(std::string_view& rest, char mark) {
+  skip_space(rest);
+  if (!rest.starts_with(mark)) return false;
+  rest.remove_prefix(1);
+  return true;
+}
+
+// The position after the string whose opening quote is at `at`.
+std::size_t string_end(std::string_view text, std::size_t at) {
+  while ((at = text.find('"', at + 1)) != std::string_view::npos) {
+    const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
+    if (backslashes % 2 == 0) return at + 1;
+  }
+  return text.size();
+}
+
+std::string_view take_value(std::string_view& rest) {
+  skip_space(rest);
+  std::size_t end = 1;
+  if (rest.starts_with('"')) {
+    end = string_end(rest, 0);
+  } else if (!rest.starts_with('{') && !rest.starts_with('[')) {
+    end = rest.find_first_of(",]} \t\r\n");
+  } else {
+    for (std::size_t depth = 1; depth > 0 && end < rest.size();) {
+      const char c = rest[end];
+      end = c == '"' ? string_end(rest, end) : end + 1;
+      if (c == '{' || c == '[') ++depth;
+      if (c == '}' || c == ']') --depth;
+    }
+  }
+  const std::string_view value = rest.substr(0, end);
+  rest.remove_prefix(value.size());
+  return value;
+}
 
 // The types of Kafka's REST proxies are application/vnd.kafka[.FORMAT][.VERSION]+json.
 DataFormat data_format_of(std::string_view content_type) {
@@ -42,77 +82,105 @@ Failure bad_record(std::size_t index, const std::string& why, const std::string&
   return {400, "invalid_record", fmt::format("record {}: {}", index, why), std::move(field)};
 }
 
-void take_record(std::string_view& rest, DataFormat format,
-                 std::vector<json_form::JsonRecord>& records) {
-  if (records.size() == request_records_max)
-    throw Failure(413, "request_too_large",
-                  fmt::format("a request may have {} records; send several", request_records_max));
-  skip_space(rest);
-  if (!rest.starts_with('{'))
-    throw bad_record(records.size(), R"(a record must be an object such as {"value": "a"})");
-  const std::string_view object = take_value(rest);
-  // The topic limits the size.
-  auto record = json_form::parse_record_json(object, {.record_bytes = object.size()}, format);
-  if (!record)
-    throw bad_record(records.size(), record.error().context(),
-                     detail::facts_of(record.error()).field);
-  records.push_back(*std::move(record));
-}
+class BodyReader {
+ public:
+  explicit BodyReader(std::string_view body) : rest_(common::without_mark(body)) {}
 
-// `rest` begins after the opening bracket.
-void take_array(std::string_view& rest, DataFormat format,
-                std::vector<json_form::JsonRecord>& records) {
-  if (take_mark(rest, ']')) return;
-  do {
-    take_record(rest, format, records);
-  } while (take_mark(rest, ','));
-  if (!take_mark(rest, ']')) throw bad_record(records.size() - 1, "',' or ']' must follow it");
-}
-
-// `rest` begins after the opening brace. A page that was read is an envelope too.
-void take_envelope(std::string_view& rest, DataFormat format,
-                   std::vector<json_form::JsonRecord>& records) {
-  const auto expect = [&rest](char mark) {
-    if (!take_mark(rest, mark))
-      throw Failure(400, "invalid_json", R"(the body must have the form {"records": [...]})");
-  };
-  bool has_records = false;
-  do {
-    const std::string name = json_form::unquoted(take_value(rest));
-    expect(':');
-    if (name == "records") {
-      if (std::exchange(has_records, true)) throw invalid_field(name, "occurs twice");
-      if (!take_mark(rest, '[')) throw invalid_field(name, "must be an array");
-      take_array(rest, format, records);
-    } else if (name == "next_offset" || name == "start_offset" || name == "end_offset") {
-      if (!to_integer(take_value(rest))) throw invalid_field(name, "must be a whole number");
+  std::vector<json_form::JsonRecord> read(std::string_view content_type) {
+    if (take_mark(rest_, '[')) {
+      take_array(DataFormat::native);
+    } else if (is_envelope(rest_) && take_mark(rest_, '{')) {
+      take_envelope(data_format_of(content_type));
     } else {
-      throw invalid_field(name, R"(is unknown; send only {"records": [...]})");
+      do {
+        take_record(DataFormat::native);
+        skip_space(rest_);
+      } while (!rest_.empty());
     }
-  } while (take_mark(rest, ','));
-  expect('}');
-}
+    skip_space(rest_);
+    if (!rest_.empty()) throw Failure(400, "invalid_json", "the body continues after the records");
+    return std::move(records_);
+  }
+
+ private:
+  // Empty unless a valid string comes next.
+  std::string take_name(std::string_view& rest) {
+    const std::string_view quoted = take_value(rest);
+    if (!quoted.starts_with('"')) return {};
+    const auto name = parser_.parse(quoted);
+    return name ? std::string((*name)->text) : std::string();
+  }
+
+  bool is_envelope(std::string_view rest) {
+    for (bool more = take_mark(rest, '{'); more; more = take_mark(rest, ',')) {
+      const std::string name = take_name(rest);
+      if (!take_mark(rest, ':')) return false;
+      if (name == "records") return true;
+      take_value(rest);
+    }
+    return false;
+  }
+
+  void take_record(DataFormat format) {
+    if (records_.size() == request_records_max)
+      throw Failure(
+          413, "request_too_large",
+          fmt::format("a request may have {} records; send several", request_records_max));
+    skip_space(rest_);
+    if (!rest_.starts_with('{'))
+      throw bad_record(records_.size(), R"(a record must be an object such as {"value": "a"})");
+    const std::string_view object = take_value(rest_);
+    // The topic limits the size.
+    auto record = parse_record_json(parser_, object, {.record_bytes = object.size()}, format);
+    if (!record)
+      throw bad_record(records_.size(), record.error().context(),
+                       detail::facts_of(record.error()).field);
+    records_.push_back(*std::move(record));
+  }
+
+  // After the opening bracket.
+  void take_array(DataFormat format) {
+    if (take_mark(rest_, ']')) return;
+    do {
+      take_record(format);
+    } while (take_mark(rest_, ','));
+    if (!take_mark(rest_, ']')) throw bad_record(records_.size() - 1, "',' or ']' must follow it");
+  }
+
+  // After the opening brace. A page that was read is an envelope too.
+  void take_envelope(DataFormat format) {
+    const auto expect = [this](char mark) {
+      if (!take_mark(rest_, mark))
+        throw Failure(400, "invalid_json", R"(the body must have the form {"records": [...]})");
+    };
+    bool has_records = false;
+    do {
+      const std::string name = take_name(rest_);
+      expect(':');
+      if (name == "records") {
+        if (std::exchange(has_records, true)) throw invalid_field(name, "occurs twice");
+        if (!take_mark(rest_, '[')) throw invalid_field(name, "must be an array");
+        take_array(format);
+      } else if (name == "next_offset" || name == "start_offset" || name == "end_offset") {
+        if (!to_integer(take_value(rest_))) throw invalid_field(name, "must be a whole number");
+      } else {
+        throw invalid_field(name, R"(is unknown; send only {"records": [...]})");
+      }
+    } while (take_mark(rest_, ','));
+    expect('}');
+  }
+
+  std::string_view rest_;
+  json_form::JsonParser parser_;
+  std::vector<json_form::JsonRecord> records_;
+};
 
 }  // namespace
 
 std::vector<json_form::JsonRecord> parse_record_body(std::string_view body,
                                                      std::string_view content_type) {
   refuse_wide_request(body);
-  std::string_view rest = common::without_mark(body);
-  std::vector<json_form::JsonRecord> records;
-  if (take_mark(rest, '[')) {
-    take_array(rest, DataFormat::native, records);
-  } else if (json_form::find_field(rest, "records") && take_mark(rest, '{')) {
-    take_envelope(rest, data_format_of(content_type), records);
-  } else {
-    do {
-      take_record(rest, DataFormat::native, records);
-      skip_space(rest);
-    } while (!rest.empty());
-  }
-  skip_space(rest);
-  if (!rest.empty()) throw Failure(400, "invalid_json", "the body continues after the records");
-  return records;
+  return BodyReader(body).read(content_type);
 }
 
 }  // namespace varve::inline v0::http

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include <nlohmann/json.hpp>
+#include "json/json_writer.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -18,7 +18,8 @@ bool truncate_field(std::optional<Bytes>& field, std::size_t bytes_max) {
 
 }  // namespace
 
-Json truncated_json(Record record, std::size_t bytes_max) {
+void write_truncated(std::string& out, const RecordPlace& place, Record record,
+                     std::size_t bytes_max) {
   bool is_cut = truncate_field(record.key, bytes_max);
   is_cut = truncate_field(record.value, bytes_max) || is_cut;
   std::vector<Header> headers;
@@ -33,9 +34,12 @@ Json truncated_json(Record record, std::size_t bytes_max) {
   }
   is_cut = is_cut || headers.size() < record.headers.size();
   record.headers = headers;
-  Json json = json_form::json_of(record);
-  if (is_cut) json["truncated"] = true;
-  return json;
+  json_form::write_integer(out, R"({"partition":)", place.partition);
+  json_form::write_integer(out, R"(,"offset":)", place.offset);
+  json_form::write_integer(out, R"(,"epoch":)", place.epoch);
+  out += ',';
+  json_form::write_fields(out, record);
+  out += is_cut ? R"(,"truncated":true})" : "}";
 }
 
 }  // namespace varve::inline v0::http

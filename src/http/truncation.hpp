@@ -2,14 +2,22 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <string>
 
-#include "http/failure.hpp"
 #include "varve/record.hpp"
 
 namespace varve::inline v0::http {
 
-// A record in the form of `varve read --json`, without its position. Its key, its value and its
-// headers together have at most `bytes_max` each. If that cuts anything, it has "truncated": true.
-Json truncated_json(Record record, std::size_t bytes_max);
+struct RecordPlace {
+  std::int32_t partition = 0;
+  std::int64_t offset = 0;
+  std::int64_t epoch = 0;
+};
+
+// Appends a record in the form of `varve read --json`. Its key, its value and its headers together
+// have at most `bytes_max` each. If that cuts anything, it has "truncated": true.
+void write_truncated(std::string& out, const RecordPlace& place, Record record,
+                     std::size_t bytes_max);
 
 }  // namespace varve::inline v0::http

@@ -8,9 +8,12 @@
 
 #include <nlohmann/json.hpp>
 
+#include "json_records.hpp"
 #include "support/catch.hpp"
 
 namespace cli = varve::cli;
+using varve::test::record_from_json;
+using varve::test::record_to_json;
 
 TEST_CASE("cli: any record survives JSON", "[cli][json]") {
   std::mt19937 random(1);
@@ -27,29 +30,42 @@ TEST_CASE("cli: any record survives JSON", "[cli][json]") {
         (static_cast<std::int64_t>(random()) - INT32_MAX) * (i % 2 == 0 ? 999 : 999'999)));
     while (random() % 2 == 0) record.headers.push_back({some_bytes().value_or(""), some_bytes()});
     std::vector<varve::Header> storage;
-    const std::string text = cli::json_of(record.view(storage)).dump();
+    const std::string text = record_to_json(record.view(storage));
     CAPTURE(text);
-    const cli::JsonRecord read = cli::parse_record_json(R"({"offset":0,)" + text.substr(1)).value();
+    const cli::JsonRecord read = record_from_json(R"({"offset":0,)" + text.substr(1)).value();
     REQUIRE((read.key == record.key && read.value == record.value));
     REQUIRE((read.timestamp == record.timestamp));
-    REQUIRE(cli::json_of(read.view(storage)).dump() == text);
+    REQUIRE(record_to_json(read.view(storage)) == text);
+  }
+}
+
+TEST_CASE("cli: a JSON string has the shortest escapes wherever they fall", "[cli][json]") {
+  for (const std::size_t before : {0U, 1U, 7U, 8U, 15U, 511U, 512U, 1030U}) {
+    for (int byte = 0; byte < 128; ++byte) {
+      for (const std::size_t repeats : {1U, 600U}) {
+        std::string text(before, 'x');
+        text.append(repeats, static_cast<char>(byte)).append("\xC3\xA9 and more");
+        std::string written;
+        varve::json_form::write_string(written, text);
+        REQUIRE(written == nlohmann::json(text).dump());
+      }
+    }
   }
 }
 
 TEST_CASE("cli: a JSON record may be written by hand", "[cli][json]") {
   const auto record =
-      cli::parse_record_json(R"({"value": {"base64": "_-8"}, "headers": {"a": "1"}})").value();
+      record_from_json(R"({"value": {"base64": "_-8"}, "headers": {"a": "1"}})").value();
   CHECK(record.value.value() == "\xFF\xEF");
   CHECK((!record.key && !record.timestamp));
   REQUIRE(record.headers.size() == 1);
   CHECK(record.headers[0].name == "a");
   CHECK(record.headers[0].value.value() == "1");
-  const auto dated =
-      cli::parse_record_json(R"({"value":"","timestamp":"1970-01-01 01:00:00+0100"})");
+  const auto dated = record_from_json(R"({"value":"","timestamp":"1970-01-01 01:00:00+0100"})");
   CHECK((dated.value().timestamp == varve::Timestamp()));
   for (const std::int64_t number : std::vector<std::int64_t>{-1, 0, 123, 1'709'209'800'000}) {
     const auto read =
-        cli::parse_record_json(R"({"value":"","timestamp":)" + std::to_string(number) + "}");
+        record_from_json(R"({"value":"","timestamp":)" + std::to_string(number) + "}");
     CHECK(read.value().timestamp.value().time_since_epoch().count() == number);
   }
 }
@@ -79,7 +95,7 @@ TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][jso
       {"\"text\"", "must be an object"},
       {std::string(100'000, '['), "nested"}};
   for (const auto& [text, cause] : cases) {
-    const auto record = cli::parse_record_json(text);
+    const auto record = record_from_json(text);
     INFO(cause);
     REQUIRE(!record);
     CHECK(record.error() == varve::Errc::invalid_argument);
@@ -89,16 +105,16 @@ TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][jso
 
 TEST_CASE("cli: JSON records have limits", "[cli][json]") {
   const cli::RecordJsonLimits limits{.record_bytes = 4, .headers = 1};
-  CHECK(cli::parse_record_json(R"({"key":"\u0000\u0000","value":"ab"})", limits));
-  CHECK(cli::parse_record_json(R"({"key":"abc","value":"ab"})", limits).error() ==
+  CHECK(record_from_json(R"({"key":"\u0000\u0000","value":"ab"})", limits));
+  CHECK(record_from_json(R"({"key":"abc","value":"ab"})", limits).error() ==
         varve::Errc::batch_too_large);
-  CHECK(cli::parse_record_json(std::string(limits.text_bytes() + 1, ' '), limits).error() ==
+  CHECK(record_from_json(std::string(limits.text_bytes() + 1, ' '), limits).error() ==
         varve::Errc::batch_too_large);
   CHECK_THAT(
-      cli::parse_record_json(R"({"value":"","headers":{"a":"","b":""}})", limits).error().context(),
+      record_from_json(R"({"value":"","headers":{"a":"","b":""}})", limits).error().context(),
       Catch::Contains("more than 1 headers"));
   std::string many = R"({"value":"","offset":[0)";
   for (int i = 0; i < 100; ++i) many += ",0";
-  CHECK_THAT(cli::parse_record_json(many + "]}", limits).error().context(),
+  CHECK_THAT(record_from_json(many + "]}", limits).error().context(),
              Catch::Contains("too many values"));
 }

@@ -63,7 +63,12 @@ void check_bytes(const Json& json, const std::optional<Bytes>& bytes) {
 void check_record(Bytes encoded, std::int64_t time_ms) {
   RecordView record;
   if (!detail::decode_record(encoded, time_ms, record)) return;
-  const Json json = printed_and_parsed(cli::json_of(record));
+  std::string line = "{";
+  json_form::write_fields(line, record);
+  line += '}';
+  const Json json = Json::parse(line, nullptr, false);
+  must(!json.is_discarded() && json.dump() == line, "a record is JSON in its shortest form");
+  must(json["timestamp"] == cli::json_of(record.timestamp), "the time is there");
   check_bytes(json["key"], record.key);
   check_bytes(json["value"], record.value);
   must(json["headers"].size() == record.headers.size(), "all headers are there");

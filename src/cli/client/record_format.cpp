@@ -8,6 +8,7 @@
 
 #include "cli/parse.hpp"
 #include "common/base64.hpp"
+#include "json/json_writer.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -35,7 +36,7 @@ void append_encoded(std::string& out, const std::optional<Bytes>& field,
   if (modifier.empty()) {
     out += text(data);
   } else if (modifier == "json") {
-    out += json_of(field).dump();
+    json_form::write_data(out, field);
   } else if (modifier == "hex") {
     for (const std::byte byte : data)
       fmt::format_to(std::back_inserter(out), "{:02x}", std::to_integer<unsigned>(byte));

@@ -2,9 +2,8 @@
 
 #include <unistd.h>
 
-#include <nlohmann/json.hpp>
-
 #include "cli/common_flags.hpp"
+#include "json/json_writer.hpp"
 
 namespace varve::cli {
 
@@ -40,9 +39,14 @@ void RecordPrinter::print(std::string_view topic, std::int32_t partition, std::i
     options_.format->append(text_, {topic, partition, offset, record, printed_}, terminal_);
     output_.raw(text_);
   } else if (options_.lines.json) {
-    Json json = {{"topic", json_of(topic)}, {"partition", partition}, {"offset", offset}};
-    json.update(json_of(record));
-    output_.line(json.dump());
+    text_ = R"({"topic":)";
+    json_form::write_data(text_, bytes(topic));
+    json_form::write_integer(text_, R"(,"partition":)", partition);
+    json_form::write_integer(text_, R"(,"offset":)", offset);
+    text_ += ',';
+    json_form::write_fields(text_, record);
+    text_ += '}';
+    output_.line(text_);
   } else {
     format_record_line(options_.lines, record.key, record.value, text_);
     output_.line(text_);

@@ -1,6 +1,5 @@
 // Producing, reading and tailing records.
 #include <algorithm>
-#include <iterator>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -10,6 +9,7 @@
 #include "http/handlers/handlers.hpp"
 #include "http/record_body.hpp"
 #include "http/truncation.hpp"
+#include "json/json_writer.hpp"
 #include "stream/admin/topic_replication.hpp"
 
 namespace varve::inline v0::http {
@@ -54,16 +54,14 @@ bool follows(const Exchange& exchange) {
   return given == "true";
 }
 
-std::string format_truncated(const RecordView& view, std::int32_t partition,
-                             std::size_t bytes_max) {
+void format_truncated(std::string& out, const RecordView& view, std::int32_t partition,
+                      std::size_t bytes_max) {
   std::vector<Header> headers;
   for (const Header one : view.headers) headers.push_back(one);
   Record record{view.key, view.value, headers};
   record.timestamp = view.timestamp;
-  Json json = {
-      {"partition", partition}, {"offset", view.offset.value}, {"epoch", view.epoch.value}};
-  json.update(truncated_json(record, bytes_max));
-  return to_line(json);
+  const auto offset = static_cast<std::int64_t>(view.offset.value);
+  write_truncated(out, {partition, offset, view.epoch.value}, record, bytes_max);
 }
 
 stream::TopicPartition partition_in_path(const Exchange& exchange,
@@ -225,8 +223,9 @@ void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
     if (one.offset < 0) {
       response.body += "null";
     } else {
-      fmt::format_to(std::back_inserter(response.body), R"({{"partition":{},"offset":{}}})",
-                     one.partition, one.offset);
+      json_form::write_integer(response.body, R"({"partition":)", one.partition);
+      json_form::write_integer(response.body, R"(,"offset":)", one.offset);
+      response.body += '}';
     }
   }
   response.body += "]}\n";
@@ -272,9 +271,9 @@ void read_records(Exchange& exchange) {
       static_cast<std::size_t>(exchange.number("max", 1, INT32_MAX).value_or(100));
   request.end = exchange.number("until", 0, INT64_MAX).value_or(request.end);
   if (const auto limit = exchange.number("truncate", 0, INT32_MAX)) {
-    request.format = [bytes_max = static_cast<std::size_t>(*limit)](const RecordView& record,
-                                                                    std::int32_t partition) {
-      return format_truncated(record, partition, bytes_max);
+    request.format = [bytes_max = static_cast<std::size_t>(*limit)](
+                         std::string& out, const RecordView& record, std::int32_t partition) {
+      format_truncated(out, record, partition, bytes_max);
     };
   }
   auto located = [&exchange, request](const Cursors& cursors) mutable {

@@ -86,7 +86,7 @@ ParsedSearch parse_search(std::string_view body, const stream::TopicMetadata& to
           static_cast<std::size_t>(fields.integer("truncate", 0, INT32_MAX).value_or(INT32_MAX))};
 }
 
-Json match_json(const stream::SearchMatch& match, std::size_t field_bytes_max) {
+void write_match(std::string& out, const stream::SearchMatch& match, std::size_t field_bytes_max) {
   const auto view = [](const std::optional<std::string>& field) {
     return field ? std::optional(bytes(*field)) : std::nullopt;
   };
@@ -95,27 +95,28 @@ Json match_json(const stream::SearchMatch& match, std::size_t field_bytes_max) {
   for (const auto& header : match.headers) headers.push_back({header.name, view(header.value)});
   Record record{view(match.key), view(match.value), headers};
   record.timestamp = Timestamp(stream::Millis(match.timestamp));
-  Json json = {{"partition", match.partition}, {"offset", match.offset}, {"epoch", match.epoch}};
-  json.update(truncated_json(record, field_bytes_max));
-  return json;
+  write_truncated(out, {match.partition, match.offset, match.epoch}, record, field_bytes_max);
 }
 
 std::string format_search_reply(const stream::SearchReply& reply, std::size_t field_bytes_max) {
-  Json json = {{"records", Json::array()},
-               {"gaps", Json::array()},
+  Json json = {{"gaps", Json::array()},
                {"scanned_records", reply.scanned_records},
                {"scanned_bytes", reply.scanned_bytes},
                {"progress", reply.progress},
                {"cursor", reply.cursor ? Json(*reply.cursor) : Json()}};
-  for (const stream::SearchMatch& match : reply.matches)
-    json["records"].push_back(match_json(match, field_bytes_max));
   for (const stream::SearchGap& gap : reply.gaps) {
     json["gaps"].push_back({{"partition", gap.partition},
                             {"begin", gap.begin},
                             {"end", gap.end},
                             {"reason", gap.reason}});
   }
-  return to_line(json);
+  std::string body = R"({"records":[)";
+  for (const stream::SearchMatch& match : reply.matches) {
+    if (!body.ends_with('[')) body += ',';
+    write_match(body, match, field_bytes_max);
+  }
+  body.append("],").append(to_line(json), 1);  // without its opening brace
+  return body;
 }
 
 void run_search(Exchange& exchange, stream::SearchRequest request, std::size_t field_bytes_max) {

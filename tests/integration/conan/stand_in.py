@@ -27,6 +27,7 @@ PACKAGES = {
         "libprotobuf": ("protobuf::libprotobuf", ["protobuf"])}),
     "pugixml": ("1.13", "pugixml", "pugixml::pugixml", ["pugixml"], {}),
     "re2": ("20220601", "re2", "re2::re2", ["re2"], {}),
+    "simdjson": ("3.0.1", "simdjson", "simdjson::simdjson", ["simdjson"], {}),
     "snappy": ("1.1.9", "Snappy", "Snappy::snappy", ["snappy"], {}),
     "spdlog": ("1.10.0", "spdlog", "spdlog::spdlog", ["spdlog"], {}),
     "utfcpp": ("3.2.3", "utf8cpp", "utf8cpp", [], {}),

@@ -1,0 +1,136 @@
+#include "json/json_writer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstring>
+#include <utility>
+
+#include "common/base64.hpp"
+#include "json/json_parser.hpp"
+#include "json/json_time.hpp"
+
+namespace varve::inline v0::json_form {
+namespace {
+
+// The character after the backslash, or 0 for a byte that needs no escape.
+constexpr auto escape_letters = [] {
+  std::array<char, 256> letters{};
+  std::fill_n(letters.begin(), 0x20, 'u');
+  constexpr std::string_view special = "\"\\\b\f\n\r\t";
+  for (std::size_t i = 0; i < special.size(); ++i)
+    letters[static_cast<unsigned char>(special[i])] = "\"\\bfnrt"[i];
+  return letters;
+}();
+
+// Whether any of eight bytes needs an escape.
+bool has_special_byte(std::uint64_t word) {
+  constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
+  const auto below = [](std::uint64_t bytes, unsigned limit) {
+    return (bytes - ones * limit) & ~bytes & ones * 0x80;
+  };
+  return (below(word, ' ') | below(word ^ (ones * '"'), 1) | below(word ^ (ones * '\\'), 1)) != 0;
+}
+
+// Writes up to six characters for each byte, and returns their end.
+char* copy_escaped(std::string_view text, char* to) {
+  const char* from = text.data();
+  const char* const end = from + text.size();
+  while (from != end) {
+    const char* const stop = end - from > 8 ? from + 8 : end;
+    if (stop - from == 8) {
+      std::uint64_t word = 0;
+      std::memcpy(&word, from, 8);
+      if (!has_special_byte(word)) {
+        std::memcpy(to, &word, 8);
+        to += 8;
+        from = stop;
+        continue;
+      }
+    }
+    for (; from != stop; ++from) {
+      const auto byte = static_cast<unsigned char>(*from);
+      const char letter = escape_letters[byte];
+      if (letter == 0) {
+        *to++ = *from;
+        continue;
+      }
+      *to++ = '\\';
+      *to++ = letter;
+      if (letter != 'u') continue;
+      for (const char c : {'0', '0', "01"[byte >> 4], "0123456789abcdef"[byte & 15]}) *to++ = c;
+    }
+  }
+  return to;
+}
+
+void write_timestamp(std::string& out, Timestamp time) {
+  if (!fits_rfc3339(time)) return write_integer(out, "", time.time_since_epoch().count());
+  out += '"';
+  write_rfc3339(out, time);
+  out += '"';
+}
+
+template <class AnyRecord>
+void write_content(std::string& out, const AnyRecord& record) {
+  out += R"(,"key":)";
+  write_data(out, record.key);
+  out += R"(,"value":)";
+  write_data(out, record.value);
+  out += R"(,"headers":[)";
+  std::string_view before = R"({"name":)";
+  for (const Header& header : record.headers) {
+    out += std::exchange(before, R"(,{"name":)");
+    write_data(out, bytes(header.name));
+    out += R"(,"value":)";
+    write_data(out, header.value);
+    out += '}';
+  }
+  out += ']';
+}
+
+}  // namespace
+
+void write_string(std::string& out, std::string_view text) {
+  constexpr std::size_t piece_bytes = 512;
+  std::array<char, 6 * piece_bytes + 2> buffer;
+  char* end = buffer.data();
+  *end++ = '"';
+  for (; text.size() > piece_bytes; text.remove_prefix(piece_bytes)) {
+    end = copy_escaped(text.substr(0, piece_bytes), end);
+    out.append(std::string_view(buffer.data(), end));
+    end = buffer.data();
+  }
+  end = copy_escaped(text, end);
+  *end++ = '"';
+  out.append(std::string_view(buffer.data(), end));
+}
+
+void write_data(std::string& out, const std::optional<Bytes>& data) {
+  if (!data) {
+    out += "null";
+  } else if (is_utf8(text(*data))) {
+    write_string(out, text(*data));
+  } else {
+    out.append(R"({"base64":")").append(common::to_base64(text(*data))).append(R"("})");
+  }
+}
+
+void write_fields(std::string& out, const RecordView& record) {
+  write_integer(out, R"("offset":)", record.offset.value);
+  out += R"(,"timestamp":)";
+  write_timestamp(out, record.timestamp);
+  write_integer(out, R"(,"epoch":)", record.epoch.value);
+  write_content(out, record);
+}
+
+void write_fields(std::string& out, const Record& record) {
+  out += R"("timestamp":)";
+  if (record.timestamp)
+    write_timestamp(out, *record.timestamp);
+  else
+    out += "null";
+  write_content(out, record);
+}
+
+}  // namespace varve::inline v0::json_form
