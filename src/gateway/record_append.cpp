@@ -4,7 +4,6 @@
 #include <set>
 
 #include "common/legacy_error_texts.hpp"
-#include "stream/topic/batch_check.hpp"
 #include "varve/stream/partitioner.hpp"
 
 namespace varve::inline v0::gateway {
@@ -16,8 +15,16 @@ stream::TopicPtr planned_topic(const stream::Service& service, const std::string
   return planned;
 }
 
-stream::Status RecordAppend::encode(const stream::Service& service, std::size_t count,
-                                    const RecordAt& at, const PartitionAt& partition_at) {
+std::int32_t choose_partition(const stream::TopicMetadata& topic, const std::optional<Bytes>& key,
+                              std::uint32_t turn) {
+  const auto count = static_cast<std::uint32_t>(topic.partitions.size());
+  if (key) return static_cast<std::int32_t>(stream::partition_for_key(*key, count));
+  return static_cast<std::int32_t>(turn % count);
+}
+
+stream::Status RecordAppend::encode(const stream::Service& service, TopicRules& rules,
+                                    std::size_t count, const RecordAt& at,
+                                    const PartitionAt& partition_at) {
   constexpr std::size_t batch_header_bytes = 61;
   struct Open {
     stream::BatchBuilder builder{};
@@ -29,8 +36,8 @@ stream::Status RecordAppend::encode(const stream::Service& service, std::size_t 
     batches_.push_back({partition, std::exchange(batch.records, {}), *std::move(encoded)});
     return {};
   };
-  const std::size_t bytes_max = options_.split ? stream::batch_bytes_max(service, *topic_) : 0;
-  const auto partition_count = static_cast<std::uint32_t>(topic_->partitions.size());
+  const std::size_t bytes_max =
+      options_.split ? rules.of(service, *topic_).value_or(stream::BatchRules()).bytes_max : 0;
   const Timestamp now = service.options().environment->now();
   std::map<std::int32_t, Open> filling;
   std::vector<Header> headers;
@@ -39,9 +46,8 @@ stream::Status RecordAppend::encode(const stream::Service& service, std::size_t 
     const Record record = at(index, headers);
     std::optional<std::int64_t> asked = options_.partition;
     if (!asked && partition_at) asked = partition_at(index);
-    std::int64_t chosen = asked.value_or(options_.turn % partition_count);
-    if (!asked && record.key) chosen = stream::partition_for_key(*record.key, partition_count);
-    const auto to = static_cast<std::int32_t>(chosen);
+    const std::int32_t to = asked ? static_cast<std::int32_t>(*asked)
+                                  : choose_partition(*topic_, record.key, options_.turn);
     Open& open = filling[to];
     if (options_.split && !open.records.empty() &&
         batch_header_bytes + open.builder.size_bytes() + stream::BatchBuilder::bytes_max(record) >
@@ -57,9 +63,12 @@ stream::Status RecordAppend::encode(const stream::Service& service, std::size_t 
   return {};
 }
 
-std::optional<Refusal> RecordAppend::check(const stream::Service& service) const {
+std::optional<Refusal> RecordAppend::check(const stream::Service& service,
+                                           TopicRules& rules) const {
+  const Result<stream::BatchRules> resolved = rules.of(service, *topic_);
   for (const Batch& batch : batches_) {
-    const stream::ProduceResult checked = stream::check_batch(service, *topic_, batch.bytes);
+    if (!resolved) return refusal_of(batch, {stream::to_status(resolved.error())});
+    const stream::ProduceResult checked = stream::check_batch(service, *resolved, batch.bytes);
     if (!checked.status.ok()) return refusal_of(batch, checked);
   }
   return std::nullopt;

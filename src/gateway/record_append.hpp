@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/topic_rules.hpp"
 #include "stream/api/service.hpp"
 #include "stream/base/task_group.hpp"
 #include "stream/format/records.hpp"
@@ -37,6 +38,10 @@ struct Refusal {
 // The topic that automatic creation would make. A request that it would refuse must not create it.
 stream::TopicPtr planned_topic(const stream::Service& service, const std::string& name);
 
+// The partition of a record that asks for none. `turn` is as in AppendOptions.
+std::int32_t choose_partition(const stream::TopicMetadata& topic, const std::optional<Bytes>& key,
+                              std::uint32_t turn);
+
 // Call encode(), check() and send() in this order, each on any thread. Own it by shared_ptr.
 class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
  public:
@@ -56,12 +61,12 @@ class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
       : topic_(std::move(topic)), options_(std::move(options)) {}
 
   // Partitions `count` records and copies them into batches.
-  stream::Status encode(const stream::Service& service, std::size_t count, const RecordAt& at,
-                        const PartitionAt& partition_at = {});
+  stream::Status encode(const stream::Service& service, TopicRules& rules, std::size_t count,
+                        const RecordAt& at, const PartitionAt& partition_at = {});
   std::size_t batch_count() const noexcept { return batches_.size(); }
 
   // The first batch that the topic would refuse. Appends nothing.
-  std::optional<Refusal> check(const stream::Service& service) const;
+  std::optional<Refusal> check(const stream::Service& service, TopicRules& rules) const;
 
   // Runs `next` with an ok status when every batch has its result. If one of several partitions is
   // offline, sends nothing and passes its status: otherwise each retry of the request would append

@@ -1,9 +1,11 @@
 // Consume, ConsumeStream and the offsets of groups.
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "gateway/page_fetches.hpp"
 #include "grpc/handlers.hpp"
 #include "stream/format/records.hpp"
 #include "varve/v1/broker.pb.h"
@@ -100,15 +102,26 @@ class Reading : public std::enable_shared_from_this<Reading> {
 
   void begin_at(std::int64_t offset) {
     offset_ = offset;
-    fetch(stream::Millis(follows_ ? 0 : request_.wait_ms()));
+    begin_page(stream::Millis(follows_ ? 0 : request_.wait_ms()));
   }
 
-  std::int32_t page_bytes() const {
-    return call_.context.short_of_memory() ? std::min(bytes_max_, small_page_bytes) : bytes_max_;
+  std::size_t page_bytes() const {
+    const bool is_small = call_.context.short_of_memory();
+    return static_cast<std::size_t>(is_small ? std::min(bytes_max_, small_page_bytes) : bytes_max_);
+  }
+  bool is_page_full() const {
+    return page_size_ >= page_bytes() || page_.records_size() == records_max_;
+  }
+
+  void begin_page(stream::Millis wait) {
+    fetches_ = gateway::PageFetches(page_bytes());
+    page_size_ = 0;
+    fetch(wait);
   }
 
   void fetch(stream::Millis wait) {
-    call_.fetch({.partitions = {{partition_, offset_, page_bytes()}},
+    const auto missing = static_cast<std::size_t>(records_max_ - page_.records_size());
+    call_.fetch({.partitions = {{partition_, offset_, fetches_.next_bytes(missing)}},
                  .isolation = isolation_,
                  .wait = wait},
                 [self = shared_from_this()](stream::FetchedPartition fetched) {
@@ -120,6 +133,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
     // Both may have changed during the wait.
     if (call_.find_topic(Operation::read, partition_.topic)->id != topic_->id)
       throw to_failure({stream::Errc::unknown_topic_id, "the topic was deleted"}, "topic");
+    if (!fetches_.accept(fetched)) return send_page();
     const bool of_offset = fetched.status.code == stream::Errc::offset_out_of_range;
     if (std::exchange(at_committed_, false) && of_offset) {
       if (request_.from_case() != v1::ConsumeRequest::FROM_NOT_SET) return seek();
@@ -130,35 +144,42 @@ class Reading : public std::enable_shared_from_this<Reading> {
                        "group");
     }
     require_ok(fetched.status, of_offset ? "offset" : "topic");
-    const v1::ConsumeResponse page = make_page(std::move(fetched));
-    // Records in an object store, or after aborted ones, take another fetch.
-    const bool behind = page.records().empty() && offset_ < page.end_offset();
-    if (!follows_ && behind && !std::exchange(has_retried_, true)) return fetch(tail_wait);
-    if (!follows_) return call_.reply(page);
-    if (std::exchange(has_sent_, true) && page.records().empty()) return fetch(tail_wait);
-    call_.reply_part(page, [self = shared_from_this()] { self->fetch(tail_wait); });
+    const bool is_intact = add_records(std::move(fetched));
+    if (is_intact && !is_page_full() && offset_ < page_.end_offset() && fetches_.may_continue())
+      return fetch(stream::Millis(0));
+    send_page();
   }
 
-  v1::ConsumeResponse make_page(stream::FetchedPartition fetched) {
-    v1::ConsumeResponse page;
-    page.set_start_offset(fetched.log_start_offset);
-    page.set_end_offset(request_.read_uncommitted() ? fetched.high_watermark
-                                                    : fetched.last_stable_offset);
+  void send_page() {
+    page_.set_next_offset(offset_);
+    const v1::ConsumeResponse page = std::exchange(page_, {});
+    // Records in an object store, or after aborted ones, take another fetch.
+    const bool behind = page.records().empty() && offset_ < page.end_offset();
+    if (!follows_ && behind && !std::exchange(has_retried_, true)) return begin_page(tail_wait);
+    if (!follows_) return call_.reply(page);
+    if (std::exchange(has_sent_, true) && page.records().empty()) return begin_page(tail_wait);
+    call_.reply_part(page, [self = shared_from_this()] { self->begin_page(tail_wait); });
+  }
+
+  // False if damage ends the page.
+  bool add_records(stream::FetchedPartition fetched) {
+    page_.set_start_offset(fetched.log_start_offset);
+    page_.set_end_offset(request_.read_uncommitted() ? fetched.high_watermark
+                                                     : fetched.last_stable_offset);
     stream::FetchedRecords records(std::move(fetched), offset_);
-    const auto limit = static_cast<std::size_t>(page_bytes());
-    for (std::size_t size = 0; size < limit && page.records_size() < records_max_;) {
+    while (!is_page_full()) {
       const auto next = records.next();
       if (!next.has_value()) {
-        if (!page.records().empty()) break;  // the records before the damage are delivered first
+        // The records before the damage are delivered first.
+        if (!page_.records().empty()) return false;
         throw to_failure(stream::to_status(next.error()), "");
       }
       offset_ = records.next_offset();
       const std::optional<RecordView>& record = *next;
       if (!record) break;
-      size += copy_record(*record, *page.add_records());
+      page_size_ += copy_record(*record, *page_.add_records());
     }
-    page.set_next_offset(offset_);
-    return page;
+    return true;
   }
 
   Call& call_;
@@ -170,6 +191,9 @@ class Reading : public std::enable_shared_from_this<Reading> {
   const std::int32_t bytes_max_;
   const bool follows_;
   std::int64_t offset_ = 0;
+  gateway::PageFetches fetches_{0};
+  v1::ConsumeResponse page_;
+  std::size_t page_size_ = 0;
   bool at_committed_ = false;  // until the first fetch from a group's offset
   bool has_sent_ = false;
   bool has_retried_ = false;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "gateway/caller.hpp"
+#include "gateway/topic_rules.hpp"
 #include "net/rate_limit.hpp"
 #include "net/shared_descriptors.hpp"
 #include "stream/api/service.hpp"
@@ -51,6 +52,7 @@ class Context {
   const std::shared_ptr<stream::Service> service;
   const ServerOptions options;
   gateway::HostRates request_rates{options.limits.requests_per_second_max};
+  gateway::TopicRules topic_rules;
   std::string advertised;  // set before the first call
   std::atomic<bool> stopping{false};
   std::atomic<std::size_t> unsent_bytes{0};

@@ -73,14 +73,15 @@ std::shared_ptr<gateway::RecordAppend> encode(const Call& call, const v1::Produc
   };
   auto batches = std::make_shared<gateway::RecordAppend>(std::move(topic), options);
   const auto count = static_cast<std::size_t>(request.records_size());
-  require_ok(batches->encode(call.service(), count, at), "records");
+  require_ok(batches->encode(call.service(), call.context.topic_rules, count, at), "records");
   return batches;
 }
 
 void append(Call& call, const v1::ProduceRequest& request, stream::TopicPtr topic) {
   const auto batches = encode(call, request, std::move(topic));
   // Nothing is appended if one batch is invalid. The broker checks a single batch itself.
-  if (batches->batch_count() > 1) require_accepted(batches->check(call.service()));
+  if (batches->batch_count() > 1)
+    require_accepted(batches->check(call.service(), call.context.topic_rules));
   batches->send(call, [&call, batches](const stream::Status& online) {
     require_ok(online, "topic");
     require_accepted(batches->failure());
@@ -99,7 +100,7 @@ void create_and_append(Call& call, v1::ProduceRequest request) {
   call.authorize_creation(request.topic());
   // A request that the new topic would refuse does not create it.
   const stream::TopicPtr planned = gateway::planned_topic(call.service(), request.topic());
-  require_accepted(encode(call, request, planned)->check(call.service()));
+  require_accepted(encode(call, request, planned)->check(call.service(), call.context.topic_rules));
   const auto kept = std::make_shared<v1::ProduceRequest>(std::move(request));
   call.audit().resolve_topic(planned->name, call.then<stream::TopicResult>(
                                                 [&call, kept](const stream::TopicResult& result) {

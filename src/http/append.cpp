@@ -8,8 +8,9 @@ namespace varve::inline v0::http {
 namespace {
 
 std::shared_ptr<gateway::RecordAppend> encode_and_check(const Append& append,
-                                                        const stream::Service& service,
+                                                        const Context& context,
                                                         const stream::TopicPtr& topic) {
+  const stream::Service& service = *context.service;
   if (append.options.partition) existing_partition(*topic, *append.options.partition);
   const auto partition_at = [&](std::size_t index) {
     const std::optional<std::int32_t> asked = append.records[index].partition;
@@ -20,8 +21,9 @@ std::shared_ptr<gateway::RecordAppend> encode_and_check(const Append& append,
     return append.records[index].view(headers);
   };
   auto batches = std::make_shared<gateway::RecordAppend>(topic, append.options);
-  require_ok(batches->encode(service, append.records.size(), record_at, partition_at));
-  std::optional<gateway::Refusal> refusal = batches->check(service);
+  require_ok(batches->encode(service, *context.topic_rules, append.records.size(), record_at,
+                             partition_at));
+  std::optional<gateway::Refusal> refusal = batches->check(service, *context.topic_rules);
   if (!refusal) return batches;
   if (refusal->fault)
     refusal->status.message = fmt::format("record {}{}", refusal->record, *refusal->fault);
@@ -52,14 +54,14 @@ void open_topic(Call& call, const std::string& topic, std::function<void(stream:
       }));
 }
 
-void Append::prepare(const stream::Service& service, const stream::TopicPtr& topic) {
-  batches = encode_and_check(*this, service, topic);
+void Append::prepare(const Context& context, const stream::TopicPtr& topic) {
+  batches = encode_and_check(*this, context, topic);
   records = std::vector<json_form::JsonRecord>();
 }
 
-void Append::check_new_topic(const stream::Service& service, const std::string& name) const {
-  if (!service.catalog().topic(name))
-    encode_and_check(*this, service, gateway::planned_topic(service, name));
+void Append::check_new_topic(const Context& context, const std::string& name) const {
+  if (!context.service->catalog().topic(name))
+    encode_and_check(*this, context, gateway::planned_topic(*context.service, name));
 }
 
 void Append::send(Call& call, std::function<void()> next) const {

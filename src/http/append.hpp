@@ -19,10 +19,10 @@ void open_topic(Call& call, const std::string& topic, std::function<void(stream:
 
 struct Append {
   // Encodes the records, and throws unless the topic accepts all of them. For any thread.
-  void prepare(const stream::Service& service, const stream::TopicPtr& topic);
+  void prepare(const Context& context, const stream::TopicPtr& topic);
 
   // If the topic does not exist, throws what prepare() would after its creation. For any thread.
-  void check_new_topic(const stream::Service& service, const std::string& name) const;
+  void check_new_topic(const Context& context, const std::string& name) const;
 
   // Runs `next` when every batch has its result. Sends nothing if a partition is offline.
   void send(Call& call, std::function<void()> next) const;

@@ -9,6 +9,7 @@
 
 #include "common/worker.hpp"
 #include "gateway/caller.hpp"
+#include "gateway/topic_rules.hpp"
 #include "http/page_reader.hpp"
 #include "net/log_event.hpp"
 #include "net/mailbox.hpp"
@@ -45,6 +46,7 @@ struct Context {
   std::unique_ptr<PageReader> pages{};
   std::unique_ptr<stream::Searcher> searcher{};
   std::unique_ptr<gateway::HostRates> request_rates{};
+  std::unique_ptr<gateway::TopicRules> topic_rules = std::make_unique<gateway::TopicRules>();
   std::unique_ptr<common::Worker> access_worker{};  // changes users and ACLs; starts on first use
 
   bool stopping = false;

@@ -1,6 +1,7 @@
 #include "http/json_actions.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -217,24 +218,84 @@ void JsonCall::log_in_with(const Fields& fields) {
 void JsonCall::write(const Fields& fields) {
   fields.allow_only({"action", "topic", "message", "level", "timestamp", "metadata", "key", "ack",
                      "traceparent"});
-  const auto append = std::make_shared<Append>();
-  append->records.push_back(record_of_message(fields, metadata_));
-  append->options.ack = to_ack(fields.text("ack"));
-  append->options.turn = turn_;
+  record_ = record_of_message(fields, metadata_);
+  ack_ = to_ack(fields.text("ack"));
   authorize_append(*this, topic_name);
-  with_message_fields([&] { append->check_new_topic(service(), topic_name); });
+  topic_ = catalog().topic(topic_name);
+  if (!topic_) return append_alone();
+  const auto key = record_.key ? std::optional(bytes(*record_.key)) : std::nullopt;
+  partition_ = gateway::choose_partition(*topic_, key, turn_);
+}
+
+void JsonCall::append_all(std::vector<std::shared_ptr<JsonCall>> writes) {
+  std::ranges::stable_sort(writes, {}, [](const std::shared_ptr<JsonCall>& call) {
+    return std::tie(call->partition_, call->topic_name);
+  });
+  for (auto begin = writes.begin(); begin != writes.end();) {
+    const JsonCall& first = **begin;
+    const auto end = std::find_if(begin, writes.end(), [&](const std::shared_ptr<JsonCall>& call) {
+      return call->topic_ != first.topic_ || call->partition_ != first.partition_ ||
+             call->ack_ != first.ack_;
+    });
+    const std::span<const std::shared_ptr<JsonCall>> batch(std::exchange(begin, end), end);
+    if (append_as_batch(batch)) continue;
+    for (const auto& call : batch) call->step([&] { call->append_alone(); });
+  }
+}
+
+// Returns false, and sends nothing, if the topic would refuse the batch: one record is invalid, or
+// all are too large together.
+bool JsonCall::append_as_batch(std::span<const std::shared_ptr<JsonCall>> writes) {
+  JsonCall& first = *writes.front();
+  gateway::TopicRules& rules = *first.context().topic_rules;
+  const auto batch = std::make_shared<gateway::RecordAppend>(
+      first.topic_, gateway::AppendOptions{.partition = first.partition_, .ack = first.ack_});
+  const auto record_at = [&](std::size_t index, std::vector<Header>& headers) {
+    return writes[index]->record_.view(headers);
+  };
+  if (!batch->encode(first.service(), rules, writes.size(), record_at).ok() ||
+      batch->check(first.service(), rules))
+    return false;
+  for (const auto& call : writes) call->record_ = {};
+  batch->send(first,
+              [batch, calls = std::vector(writes.begin(), writes.end())](const stream::Status&) {
+                const std::optional<gateway::Refusal> failed = batch->failure();
+                for (std::size_t index = 0; index < calls.size(); ++index) {
+                  calls[index]->step([&] {
+                    if (failed) throw Failure(failed->status);
+                    calls[index]->acknowledge(batch->stored()[index]);
+                  });
+                }
+                calls.front()->wake_();
+              });
+  return true;
+}
+
+void JsonCall::append_alone() {
+  const auto append = std::make_shared<Append>();
+  append->records.push_back(std::move(record_));
+  append->options.ack = ack_;
+  append->options.turn = turn_;
+  with_message_fields([&] { append->check_new_topic(context(), topic_name); });
   open_topic(*this, topic_name, [this, append](const stream::TopicPtr& topic) {
-    with_message_fields([&] { append->prepare(service(), topic); });
+    with_message_fields([&] { append->prepare(context(), topic); });
     append->send(*this, [this, append] {
       if (const auto failed = append->batches->failure()) throw Failure(failed->status);
-      const gateway::RecordAppend::Stored& stored = append->batches->stored().front();
-      respond(200, to_line({{"status", "ok"},
-                            {"topic", topic_name},
-                            {"partition", stored.partition},
-                            {"offset", stored.offset},
-                            {"timestamp", stored.timestamp}}));
+      acknowledge(append->batches->stored().front());
+      wake_();
     });
   });
+}
+
+// The caller wakes the connection, so that it takes its next lines after all replies of a batch.
+void JsonCall::acknowledge(const gateway::RecordAppend::Stored& stored) {
+  reply = R"({"status":"ok","topic":)";
+  json_form::write_string(reply, topic_name);
+  json_form::write_integer(reply, R"(,"partition":)", stored.partition);
+  json_form::write_integer(reply, R"(,"offset":)", stored.offset);
+  json_form::write_integer(reply, R"(,"timestamp":)", stored.timestamp);
+  reply += "}\n";
+  finish(200, reply.size());
 }
 
 void JsonCall::read(const Fields& fields) {

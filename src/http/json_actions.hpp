@@ -3,9 +3,12 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "gateway/record_append.hpp"
 #include "http/call.hpp"
 #include "http/fields.hpp"
 
@@ -20,6 +23,13 @@ class JsonCall final : public Call {
   void parse(std::string_view line, const std::string& default_topic);
   void run();
 
+  // Whether run() has left a write to an existing topic for append_all().
+  bool awaits_append() const noexcept { return topic_ != nullptr; }
+
+  // Appends such writes of one connection, with one batch for those in a row to the same partition.
+  // Each gets the reply that it would get alone.
+  static void append_all(std::vector<std::shared_ptr<JsonCall>> writes);
+
   void respond(unsigned status, std::string line);
   void fail(const Failure& failure) override;
 
@@ -31,12 +41,21 @@ class JsonCall final : public Call {
  private:
   void log_in_with(const Fields& fields);
   void write(const Fields& fields);
+  static bool append_as_batch(std::span<const std::shared_ptr<JsonCall>> writes);
+  void append_alone();
+  void acknowledge(const gateway::RecordAppend::Stored& stored);
   void read(const Fields& fields);
 
   const std::uint32_t turn_;
   const std::function<void()> wake_;
   std::shared_ptr<const InputJson> request_;
   std::string metadata_;  // as text, because `request_` has rounded its numbers; empty for null
+
+  // Of a write.
+  json_form::JsonRecord record_;
+  Ack ack_ = Ack::disk;
+  stream::TopicPtr topic_;
+  std::int32_t partition_ = 0;
 };
 
 }  // namespace varve::inline v0::http

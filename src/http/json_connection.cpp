@@ -23,11 +23,19 @@ JsonConnection::JsonConnection(Context& context, std::shared_ptr<net::Stream> so
       line_lease_(context.request_memory) {}
 
 void JsonConnection::advance() {
+  std::vector<std::shared_ptr<JsonCall>> writes;
+  run_lines(writes);
+  JsonCall::append_all(std::move(writes));
+}
+
+// Runs the lines that have arrived, and collects the writes among them.
+void JsonConnection::run_lines(std::vector<std::shared_ptr<JsonCall>>& writes) {
   for (send_replies(); !closing_; send_replies()) {
     if (waiting_) {
       if (waiting_->runs_alone && !running_.empty()) return;
       const auto call = running_.emplace_back(std::exchange(waiting_, nullptr));
       call->step([&] { call->run(); });
+      if (call->awaits_append()) writes.push_back(call);
     } else if (!can_take_line()) {
       return;
     } else if (!take_line()) {

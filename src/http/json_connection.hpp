@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "http/connection.hpp"
 #include "http/json_actions.hpp"
@@ -19,6 +20,7 @@ class JsonConnection final : public Connection {
   void advance() override;
   bool is_busy() const override { return !running_.empty() || is_sending(); }
 
+  void run_lines(std::vector<std::shared_ptr<JsonCall>>& writes);
   void send_replies();
   bool can_take_line() const;
   bool take_line();

@@ -38,37 +38,40 @@ void add_record(Page& page, const PageRequest& request, const RecordView& record
   page.entries.push_back({static_cast<std::int64_t>(record.offset.value), begin, size});
 }
 
-void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
+// Returns whether the page has room for the records after these.
+bool fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
                std::size_t bytes_max) {
   page.status = std::move(fetched.status);
-  page.next_offset = request.offset;
   page.start_offset = fetched.log_start_offset;
   page.end_offset = visible_end(request, fetched);
-  stream::FetchedRecords records(std::move(fetched), request.offset);
+  stream::FetchedRecords records(std::move(fetched), page.next_offset);
   while (page.entries.size() < request.records_max && page.lease.bytes() < bytes_max) {
     const auto next = records.next();
     if (!next.has_value()) {
       // The records before the damage are delivered first.
       if (page.entries.empty()) page.status = stream::to_status(next.error());
-      return;
+      return false;
     }
     page.next_offset = std::min(records.next_offset(), request.end);
     const std::optional<RecordView>& record = *next;
-    if (!record || static_cast<std::int64_t>(record->offset.value) >= request.end) return;
+    if (!record) return page.next_offset < std::min(page.end_offset, request.end);
+    if (static_cast<std::int64_t>(record->offset.value) >= request.end) return false;
     add_record(page, request, *record);
   }
+  return false;
 }
 
-PagePtr make_page(const PageRequest& request, stream::FetchedPartition fetched,
-                  const std::shared_ptr<net::MemoryPool>& memory) {
-  const auto page = std::make_shared<Page>(memory);
-  const std::size_t limit = memory->used() < memory->limit() / 2 ? page_bytes : small_page_bytes;
+// The same within the memory that there is.
+bool extend_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
+                 const net::MemoryPool& memory) {
+  const std::size_t limit = memory.used() < memory.limit() / 2 ? page_bytes : small_page_bytes;
+  bool has_room = false;
   const auto fill = [&] {
-    fill_page(*page, request, std::move(fetched), limit);
-    page->text.shrink_to_fit();
+    has_room = fill_page(page, request, std::move(fetched), limit);
+    page.text.shrink_to_fit();
   };
-  if (!detail::guarded(fill)) page->status = {stream::Errc::unknown_server_error, "out of memory"};
-  return page;
+  if (!detail::guarded(fill)) page.status = {stream::Errc::unknown_server_error, "out of memory"};
+  return has_room && page.status.ok();
 }
 
 }  // namespace
@@ -90,7 +93,10 @@ PageReader::PageReader(stream::Service& service, std::shared_ptr<net::Mailbox> m
     : service_(service), mailbox_(std::move(mailbox)), memory_(std::move(memory)) {}
 
 void PageReader::read(PageRequest request, Done done) {
-  queue_.push_back(std::make_shared<Read>(Read{std::move(request), std::move(done)}));
+  auto page = std::make_shared<Page>(memory_);
+  page->next_offset = request.offset;
+  queue_.push_back(std::make_shared<Read>(Read{std::move(request), std::move(done),
+                                               gateway::PageFetches(page_bytes), std::move(page)}));
   resume();
 }
 
@@ -118,36 +124,50 @@ void PageReader::start(const std::shared_ptr<Read>& read) {
   const PageRequest& request = read->request;
   // A read that waits for an election must not hold up other partitions.
   read->counted = !request.wait && has_leader(service_, request.from);
-  const auto format = [this, read](stream::FetchedPartition fetched) {
-    // Archived records are being downloaded. Waiting for them must not hold up other reads.
-    if (!read->request.wait && fetched.status.ok() && fetched.batches.empty() &&
-        read->request.offset < visible_end(read->request, fetched)) {
-      read->request.wait = true;
-      if (read->counted) --running_;
-      start(read);
-      return resume();
-    }
-    worker_.run([this, read, fetched = std::move(fetched)]() mutable {
-      detail::guarded([&] {
-        const PagePtr page = make_page(read->request, std::move(fetched), memory_);
-        mailbox_->post([this, read, page] { finish(*read, page); });
-      });
-    });
-  };
-  service_.fetch({.partitions = {{request.from, request.offset, page_bytes}},
+  const std::int32_t bytes =
+      read->fetches.next_bytes(request.records_max - read->page->entries.size());
+  service_.fetch({.partitions = {{request.from, read->page->next_offset, bytes}},
                   .isolation = request.isolation,
                   .wait = request.wait ? tail_wait : stream::Millis(0)},
-                 [mailbox = mailbox_, format](stream::FetchResult result) {
-                   mailbox->post([format, fetched = std::move(result.front())]() mutable {
-                     format(std::move(fetched));
+                 [this, mailbox = mailbox_, read](stream::FetchResult result) {
+                   mailbox->post([this, read, fetched = std::move(result.front())]() mutable {
+                     receive(read, std::move(fetched));
                    });
                  });
   if (read->counted) ++running_;
 }
 
-void PageReader::finish(const Read& read, const PagePtr& page) {
+void PageReader::receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched) {
+  // Archived records are being downloaded. Waiting for them must not hold up other reads.
+  if (!read->request.wait && !read->fetches.has_result() && fetched.status.ok() &&
+      fetched.batches.empty() && read->request.offset < visible_end(read->request, fetched)) {
+    read->request.wait = true;
+    read->fetches = gateway::PageFetches(page_bytes);
+    return restart(read);
+  }
+  if (!read->fetches.accept(fetched)) return finish(*read);
+  worker_.run([this, read, fetched = std::move(fetched)]() mutable {
+    detail::guarded([&] {
+      const bool has_room = extend_page(*read->page, read->request, std::move(fetched), *memory_);
+      mailbox_->post([this, read, has_room] {
+        if (!has_room || !read->fetches.may_continue()) return finish(*read);
+        read->request.wait = false;
+        restart(read);
+      });
+    });
+  });
+}
+
+void PageReader::restart(const std::shared_ptr<Read>& read) {
+  if (read->counted) --running_;
+  start(read);
+  resume();
+}
+
+// The page is moved out, because its memory must not stay leased while a callback keeps the read.
+void PageReader::finish(Read& read) {
   if (read.counted) --running_;
-  read.done(page);
+  read.done(std::exchange(read.page, nullptr));
   resume();
 }
 

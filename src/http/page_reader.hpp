@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "common/worker.hpp"
+#include "gateway/page_fetches.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
 #include "stream/api/service.hpp"
@@ -81,12 +82,16 @@ class PageReader {
   struct Read {
     PageRequest request;
     Done done;
+    gateway::PageFetches fetches;
+    std::shared_ptr<Page> page;
     bool counted = false;  // in `running_`
   };
   using Position = std::tuple<stream::Uuid, std::int32_t, std::int64_t, stream::Isolation, bool>;
 
   void start(const std::shared_ptr<Read>& read);
-  void finish(const Read& read, const PagePtr& page);
+  void receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched);
+  void restart(const std::shared_ptr<Read>& read);
+  void finish(Read& read);
 
   stream::Service& service_;
   const std::shared_ptr<net::Mailbox> mailbox_;

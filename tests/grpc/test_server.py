@@ -83,6 +83,15 @@ class Records(GrpcTest):
                                    ("INVALID_ARGUMENT", "wait_ms", 60_001)]:
             self.assert_status(code, field, self.client.Consume, topic=self.topic, **{field: value})
 
+    def test_a_page_is_full_whatever_the_sizes_of_its_records(self):
+        for size in [1, 900, 5, 30_000, 200, 4000] * 4:
+            self.client.Produce(topic=self.topic, records=[{"value": b"x" * size}])
+        for fields, begin, end in [({"max_records": 2}, 0, 2), ({"max_records": 10}, 2, 12),
+                                   ({"max_records": 100}, 20, 24),
+                                   ({"max_records": 4, "max_bytes": 20_000}, 0, 3)]:
+            page = self.client.Consume(topic=self.topic, offset=begin, **fields)
+            self.assertEqual((offsets(page), page.next_offset), (list(range(begin, end)), end))
+
     def test_a_refused_request_appends_nothing(self):
         self.client.CreateTopic(topic=self.topic, partition_count=3,
                                 config={"cleanup.policy": "compact", "max.message.bytes": "2000"})

@@ -245,7 +245,7 @@ void produce_records(Exchange& exchange) {
   common::Worker& worker = *exchange.context().worker;
   const auto opened = [&exchange, &worker, append](const stream::TopicPtr& topic) {
     exchange.offload(
-        worker, [&exchange, append, topic] { append->prepare(exchange.service(), topic); },
+        worker, [&exchange, append, topic] { append->prepare(exchange.context(), topic); },
         [&exchange, append] {
           append->send(exchange, [&exchange, append] { send_offsets(exchange, *append->batches); });
         });
@@ -256,7 +256,7 @@ void produce_records(Exchange& exchange) {
       [&exchange, name, body = std::move(exchange.request.body),
        type = exchange.request.header("content-type").value_or(""), append] {
         append->records = parse_record_body(body, type);
-        append->check_new_topic(exchange.service(), name);
+        append->check_new_topic(exchange.context(), name);
       },
       [&exchange, name, opened] { open_topic(exchange, name, opened); });
 }

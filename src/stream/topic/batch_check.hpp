@@ -2,18 +2,18 @@
 // that a refused request appends nothing.
 #pragma once
 
-#include <cstddef>
-
 #include "stream/api/service.hpp"
+#include "stream/format/stored_batch.hpp"
 
 namespace varve::inline v0::stream {
 
-// The size of the largest batch that the topic accepts, with its header.
-VARVE_EXPORT std::size_t batch_bytes_max(const Service& service, const TopicMetadata& topic);
+// The rules of a topic with these settings. This parses all of them, so keep the result.
+// Errors: Errc::invalid_config.
+VARVE_EXPORT Result<BatchRules> batch_rules(const Service& service, const TopicConfig& config);
 
 // The status and record errors that Service::produce() would return for the batch's content.
 // Appends nothing and reads no file.
-VARVE_EXPORT ProduceResult check_batch(const Service& service, const TopicMetadata& topic,
+VARVE_EXPORT ProduceResult check_batch(const Service& service, const BatchRules& rules,
                                        Bytes batch);
 
 }  // namespace varve::inline v0::stream

@@ -120,6 +120,16 @@ class Api(GatewayTest):
         self.assertEqual((page["records"], page["next_offset"]), ([], 2))
         self.refused(400, "invalid_record", "POST", "/v1/topics/t/records", cut)
 
+    def test_a_page_is_full_whatever_the_sizes_of_its_records(self):
+        values = [f"{n}" + "x" * size for n, size in enumerate([1, 900, 5, 30_000, 200, 4000] * 4)]
+        for value in values:
+            self.produce("sizes", [value])
+        for start, most in [(0, 1), (0, 2), (1, 3), (2, 10), (5, 18), (20, 100)]:
+            page = self.page("sizes", f"from={start}&max={most}")
+            self.assertEqual([one["value"] for one in page["records"]], values[start:start + most])
+            self.assertEqual(page["next_offset"], min(start + most, len(values)))
+        self.assertEqual(self.values("sizes", "max=10&until=5"), values[:5])
+
     def test_groups_are_shared_with_kafka(self):
         self.produce("t", "abc")
         path = "/v1/groups/a%2Fb%20%C3%A9"

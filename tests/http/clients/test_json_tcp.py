@@ -61,6 +61,39 @@ class JsonOverTcp(GatewayTest):
         self.assertEqual([json.loads(line)["offset"] for line in replies], list(range(600)))
         self.assertEqual(self.messages(max=250), [str(n) for n in range(600)])
 
+    def test_lines_that_arrive_together_have_their_own_answers(self):
+        self.serve()
+        self.create("many", 3)
+        self.create("keyed", 1, {"cleanup.policy": "compact"})
+        self.create("small", 1, {"max.message.bytes": "300"})
+        requests = [write(f"{n}" + "x" * (400 if n == 17 else 40), timestamp=n,
+                          topic=["many", "keyed", "small"][n % 3],
+                          key=None if n == 31 else str(n), ack="os" if n % 20 == 0 else "disk")
+                    for n in range(60)]
+        replies = self.talk(*requests)
+        self.assertEqual({n: (one["error"]["code"], one["error"]["field"])
+                          for n, one in enumerate(replies) if one["status"] != "ok"},
+                         {17: ("message_too_large", "message"), 31: ("invalid_record", "key")})
+        expected = {}
+        for request, reply in zip(requests, replies, strict=True):
+            if reply["status"] == "ok":
+                values = expected.setdefault((request["topic"], reply["partition"]), [])
+                self.assertEqual((reply["topic"], reply["offset"], reply["timestamp"]),
+                                 (request["topic"], len(values), request["timestamp"]))
+                values.append(request["message"])
+        self.assertEqual(len(expected), 5)
+        for (topic, partition), values in expected.items():
+            self.assertEqual(self.values(topic, partition=partition), values)
+
+    def test_a_changed_setting_applies_to_the_next_write(self):
+        self.serve()
+        self.create("t")
+        self.assertEqual(self.talk(write("x" * 400, topic="t"))[0]["status"], "ok")
+        self.call("POST", "/v1/topics/t/config", {"config": {"max.message.bytes": "300"}},
+                  status=204)
+        replies = self.talk(write("x" * 400, topic="t"), write("x", topic="t"))
+        self.assertEqual((replies[0]["error"]["field"], replies[1]["offset"]), ("message", 1))
+
     def test_errors_keep_the_connection(self):
         self.serve()
         bad = [({}, "action"), ({"action": "unknown"}, "action"), ({"action": "write"}, "message"),
