@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -19,16 +20,18 @@
 namespace varve::cli {
 namespace {
 
-// Of lines that are compressed together. A segment must have room for them.
+// Of lines that are one append. A segment must have room for them. Damage to a batch costs all its
+// records, so it is large only where compression gains by that.
 std::size_t batch_bytes(const AppendCommand& command) {
-  constexpr std::size_t most = 128 * 1024;
-  if (!command.compression.codec) return 0;
+  const std::size_t most = command.compression.codec ? 128 * 1024 : 4 * 1024;
   return command.segment_bytes ? std::min<std::size_t>(most, *command.segment_bytes / 4) : most;
 }
 
 // Lines are appended as they arrive: all that is there is handed to the operating system, one flush
 // makes it durable, and only then are its offsets told. Slow input is thereby acknowledged line by
-// line, and fast input costs a flush a bufferful.
+// line, and fast input costs a flush for this many bytes.
+constexpr std::size_t unacknowledged_bytes_max = 4 << 20;
+
 class Appender {
  public:
   Appender(Log& log, const AppendCommand& command)
@@ -40,21 +43,23 @@ class Appender {
   bool append_available();
   bool add(const InputRecord& input);
   bool append_batch();
+  Result<void> append(std::span<const Record> records);
+  bool refuse(const Error& error, std::uint64_t first_line, std::uint64_t last_line);
   bool acknowledge();
 
   Log& log_;
   const AppendCommand& command_;
-  const std::size_t batch_bytes_;  // so many bytes of lines are one append; 0: each line is
+  const std::size_t batch_bytes_;
   Output output_;
   StopSignals stop_;
   ProgressLine progress_{"appended", !is_terminal(STDIN_FILENO) && !is_terminal(STDOUT_FILENO)};
   RecordInput input_;
-  std::vector<Record> batch_{};   // to be appended together
-  std::size_t taken_bytes_ = 0;   // of batch_
-  std::uint64_t first_line_ = 0;  // of batch_
-  std::uint64_t last_line_ = 0;
+  std::vector<Record> batch_{};         // to be appended together
+  std::size_t taken_bytes_ = 0;         // of batch_
+  std::vector<std::uint64_t> lines_{};  // of each record of batch_
   std::uint64_t appended_ = 0;
   OffsetRange unacknowledged_{};
+  std::size_t unacknowledged_bytes_ = 0;  // of input
   Exit exit_ = Exit::ok;
 };
 
@@ -63,6 +68,8 @@ Exit Appender::run() {
     const Result<RecordInput::State> state = input_.fill(stop_);
     if (!state) exit_ = fail(state.error());
     more = state && append_available() && *state == RecordInput::State::open;
+    if (more && unacknowledged_bytes_ < unacknowledged_bytes_max && RecordInput::is_ready())
+      continue;
     if (!acknowledge()) break;
   }
   const Result<void> closed = log_.close();
@@ -91,34 +98,46 @@ bool Appender::add(const InputRecord& input) {
   constexpr std::size_t record_bytes = 16;  // besides what is in it
   const std::size_t takes = record_bytes + input.bytes;
   if (taken_bytes_ + takes > batch_bytes_ && !append_batch()) return false;
-  if (batch_.empty()) first_line_ = input.line;
-  last_line_ = input.line;
+  lines_.push_back(input.line);
   batch_.push_back(input.record);
   taken_bytes_ += takes;
   return taken_bytes_ < batch_bytes_ || append_batch();
 }
 
-// Appends the lines that were taken. False if that was refused.
+// Appends the lines that were taken. False if one was refused: those before it stand.
 bool Appender::append_batch() {
-  if (batch_.empty()) return true;
-  const Result<OffsetRange> offsets = log_.append(batch_, {.ack = Ack::os});
-  if (!offsets) {
-    const std::string lines = first_line_ == last_line_
-                                  ? fmt::format("line {}", first_line_)
-                                  : fmt::format("lines {} to {}", first_line_, last_line_);
-    const char* const flag = command_.segment_bytes ? "--segment-bytes" : "--max-record-bytes";
-    complain(offsets.error() == Errc::batch_too_large
-                 ? fmt::format("{}: the record is too large; raise {}", lines, flag)
-                 : fmt::format("{}: {}", lines, explain(offsets.error())));
-    exit_ = exit_for(offsets.error());
-  } else {
-    appended_ += batch_.size();
-    if (unacknowledged_.empty()) unacknowledged_.begin = offsets->begin;
-    unacknowledged_.end = offsets->end;
-  }
+  const Result<void> all = batch_.empty() ? Result<void>() : append(batch_);
+  // After this error any of them may be in the log. After the others, none is.
+  if (!all && all.error() == Errc::failed)
+    return refuse(all.error(), lines_.front(), lines_.back());
+  for (std::size_t i = 0; !all && i < batch_.size(); ++i)
+    if (const Result<void> one = append(std::span(batch_).subspan(i, 1)); !one)
+      return refuse(one.error(), lines_[i], lines_[i]);
   batch_.clear();
-  taken_bytes_ = 0;
-  return offsets.has_value();
+  lines_.clear();
+  unacknowledged_bytes_ += std::exchange(taken_bytes_, 0);
+  return true;
+}
+
+Result<void> Appender::append(std::span<const Record> records) {
+  const Result<OffsetRange> offsets = log_.append(records, {.ack = Ack::os});
+  if (!offsets) return offsets.error();
+  appended_ += records.size();
+  if (unacknowledged_.empty()) unacknowledged_.begin = offsets->begin;
+  unacknowledged_.end = offsets->end;
+  return {};
+}
+
+bool Appender::refuse(const Error& error, std::uint64_t first_line, std::uint64_t last_line) {
+  const std::string lines = first_line == last_line
+                                ? fmt::format("line {}", first_line)
+                                : fmt::format("lines {} to {}", first_line, last_line);
+  const char* const flag = command_.segment_bytes ? "--segment-bytes" : "--max-record-bytes";
+  complain(error == Errc::batch_too_large
+               ? fmt::format("{}: the record is too large; raise {}", lines, flag)
+               : fmt::format("{}: {}", lines, explain(error)));
+  exit_ = exit_for(error);
+  return false;
 }
 
 // Prints the offsets that were appended since the last time, once they are as safe as was asked
@@ -132,8 +151,9 @@ bool Appender::acknowledge() {
     }
   }
   for (Offset offset = unacknowledged_.begin; offset < unacknowledged_.end; offset = offset + 1)
-    output_.line(fmt::format("{}", offset.value));
+    output_.line(fmt::format_int(offset.value).c_str());
   unacknowledged_ = {};
+  unacknowledged_bytes_ = 0;
   if (!output_.flush()) {
     if (output_.error()) {
       exit_ = worse(exit_, fail(*output_.error()));

@@ -62,6 +62,11 @@ Result<RecordInput::State> RecordInput::fill(const StopSignals& stop, int timeou
   return ended_ ? State::ended : State::open;
 }
 
+bool RecordInput::is_ready() {
+  pollfd input{STDIN_FILENO, POLLIN, 0};
+  return ::poll(&input, 1, 0) > 0;
+}
+
 Result<std::optional<InputRecord>> RecordInput::next() {
   if (line_ == 1 && !format_.raw && common::has_wide_mark(rest()))
     return error_here(Errc::invalid_argument,

@@ -45,6 +45,9 @@ class RecordInput {
   // A negative timeout is unlimited.
   Result<State> fill(const StopSignals& stop, int timeout_ms = -1);
 
+  // Whether fill() would return without waiting.
+  static bool is_ready();
+
   // The next complete record, or nullopt if fill() must be called first. The context of an error
   // is a complete message that names the line. Nothing can be read after an error.
   Result<std::optional<InputRecord>> next();

@@ -244,6 +244,24 @@ TEST_CASE("cli: a line that is too long is refused, those before it stand", "[cl
   CHECK(run_varve({"read", dir.path()}).out == "one\ntwo\n");
 }
 
+TEST_CASE("cli: a line that the log refuses is named, and all before it stand", "[cli]") {
+  const LogDir dir;
+  std::string lines;
+  std::string offsets;
+  for (int i = 0; i < 1000; ++i) {
+    lines += "line " + std::to_string(i) + "\n";
+    offsets += std::to_string(i) + "\n";
+  }
+  const Outcome append = run_varve({"append", dir.path(), "--segment-bytes", "16384"},
+                                   lines + std::string(20'000, 'x') + "\nafter\n");
+  CHECK(append.exit != ok);
+  CHECK(append.err.find("line 1001: the record is too large") != std::string::npos);
+  CHECK(append.out == offsets);
+  CHECK(run_varve({"read", dir.path()}).out == lines);
+  // Lines that arrive together share frames.
+  CHECK(lines_of(run_varve({"dump", dir.path()}).out).size() < 100);
+}
+
 TEST_CASE("cli: reading takes its range by offset", "[cli][read]") {
   const LogDir dir;
   dir.fill(10);
