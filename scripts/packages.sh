@@ -13,13 +13,13 @@ module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev lib
   libcurl4-openssl-dev libpugixml-dev libisal-dev libre2-dev libspdlog-dev librdkafka-dev "$boost_package"
   libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
 test_packages=(btrfs-progs e2fsprogs xfsprogs curl netcat-openbsd python3-jsonschema
-  catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
+  catch2 iproute2 openssl python3 python3-dev python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard python3-jwt python3-cryptography
   python3-grpcio python3-protobuf groff-base zsh doxygen
   libabsl-dev libgoogle-glog-dev strace systemd make meson)
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
-  libnats-dev nats-server libuv1-dev)
+  libnats-dev nats-server libuv1-dev python3-lmdb)
 sanitizer_packages=(clang libclang-rt-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
 
