@@ -131,6 +131,17 @@ TEST_CASE("write-out: each complete part is written once, in bounded pieces", "[
   if (!journaled) CHECK(one.log.durable_offset() == Offset{0});
 }
 
+TEST_CASE("write-out: a log whose policy syncs too much for its journal is written out", "[log]") {
+  const auto storage = std::make_shared<WriteOutStorage>();
+  Options options = WriteOutLog::options_of(nullptr, nullptr);
+  options.journal = journal_for_write_out(true);
+  Log log = Log::open(storage, options).value();
+  const std::vector<std::byte> value(WriteOutLog::record_bytes);
+  for (int i = 0; i < 300; ++i) REQUIRE(log.append({.value = value}, {Ack::os}));
+  CHECK(comes_true([&] { return storage->reaches(300 * value.size() - (256u << 10)); }));
+  CHECK(log.durable_offset() == Offset{0});
+}
+
 TEST_CASE("write-out: an error fails the log, and no later sync succeeds", "[log]") {
   struct Failures final : Observer {
     void on_failed(const Error& error) override { told = error.code() == std::errc::io_error; }

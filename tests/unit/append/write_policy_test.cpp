@@ -87,6 +87,22 @@ TEST_CASE("write policy: one of many logs with a journal writes no zeros before 
   CHECK(log.plan(100).way == (has_journal ? WriteWay::write_once : WriteWay::overwrite));
 }
 
+TEST_CASE("write policy: one of many logs with a sync policy writes once, also with a journal",
+          "[append]") {
+  const bool has_journal = GENERATE(true, false);
+  Options options{.reserve_bytes = 16u << 10};
+  options.sync.every_bytes = 16u << 20;
+  PlannedLog log(options, has_journal);
+  for (const std::uint64_t bytes : {100u, 100'000u, 1'000'000u, 50'000'000u}) {
+    CAPTURE(has_journal, bytes);
+    log.sync(bytes, 4);
+    const WritePlan plan = log.plan(bytes, /*journaled=*/false);
+    CHECK(plan.way == WriteWay::write_once);
+    CHECK(plan.ahead_bytes == 0);
+    CHECK(plan.writes_out);
+  }
+}
+
 TEST_CASE("write policy: unsynced bytes count from the end that a truncation left", "[append]") {
   PlannedLog log;
   log.sync(1000, 10'000);

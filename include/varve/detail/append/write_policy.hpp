@@ -100,7 +100,7 @@ class WritePolicy {
 
   // One of many logs is synced by its policy, or is too new to have its journal's lease yet.
   bool is_rarely_synced(std::uint64_t end) const noexcept {
-    return reserve_bytes_ != 0 && (has_journal_ ? end < large_sync_bytes : has_sync_policy_);
+    return reserve_bytes_ != 0 && (has_sync_policy_ || (has_journal_ && end < large_sync_bytes));
   }
 
   // Larger pages take less CPU time per byte, but each sync writes its last page twice.
