@@ -256,6 +256,34 @@ TEST_CASE("reuse: deleted records leave the disk within a minute", "[log][reuse]
   CHECK(read_back(log).exact());
 }
 
+TEST_CASE("reuse: a power loss brings no old bytes back to a sealed segment", "[log][reuse]") {
+  auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage, reusing());
+  continue_in_reused_file(log);
+  const std::string reused = log.segments().back().file;
+  const auto has_old_bytes = [&] {
+    return text(copy_files(*storage).at(reused)).find(late_in_first_segment) != std::string::npos;
+  };
+  REQUIRE(has_old_bytes());
+  SECTION("after a roll") { REQUIRE(log.roll()); }
+  SECTION("after a roll that a sync has covered") {
+    REQUIRE(append_text(log, std::string(small_options().segment_bytes - 4600, 'x'), {Ack::disk}));
+    REQUIRE(log.segments().back().file != reused);
+    REQUIRE(log.tick());
+  }
+  SECTION("after a suffix truncation at its end") {
+    const Offset end = log.end_offset();
+    REQUIRE(append_text(log, std::string(small_options().segment_bytes - 4600, 'x'), {Ack::disk}));
+    REQUIRE(log.truncate_suffix(end));
+  }
+  SECTION("after recovery") {
+    storage = storage->copy_after_kill(make_memory_storage()).value();
+    REQUIRE(open_log(storage, reusing()).close());
+  }
+  REQUIRE(storage->cut_power({.keep = 0}));
+  CHECK_FALSE(has_old_bytes());
+}
+
 TEST_CASE("reuse: four files are kept, and the others shrink in steps", "[log][reuse]") {
   const auto storage = make_memory_storage();
   Options options = reusing();

@@ -31,6 +31,10 @@ Result<void> Appender::paused(const MutexLock& /*change_lock*/,
 Result<Changes> Appender::Pause::commit(const VersionEdit& edit) {
   Appender& log = appender_;
   log.versions_.locks.change.assume_held();
+  for (const RolledSegment& one : edit.sealed) {
+    VARVE_TRY(log.versions_.erase_reused(*one.writer, /*is_final=*/false));
+    VARVE_TRY(log.versions_.sync_reused(*one.writer));
+  }
   VARVE_TRY_ASSIGN(Changes changes, log.versions_.commit(edit));
   // A scan tells a reused file's old frames from new ones by their lower offsets.
   if (changes.start < changes.old_start) (void)guarded([&] { log.allocator_.discard(); });

@@ -39,6 +39,7 @@ Result<Changes> Sealer::sync_and_commit(std::optional<Synced>& synced) {
   if (written.empty()) return Changes{};
   // A sealed segment must be durable, and so must the name of its successor.
   VARVE_TRY_ASSIGN(synced, appender_.flusher().sync_rolled());
+  for (const RolledSegment& one : written) VARVE_TRY(versions_.sync_reused(*one.writer));
 
   const MutexLock lock(versions_.locks.change);
   const auto version = versions_.current();
@@ -69,6 +70,7 @@ Result<std::vector<RolledSegment>> Sealer::write_out_rolled() {
       const MutexLock lock(versions_.locks.change);
       if (!has_writer(versions_.current()->rolled, one)) continue;
       if (versions_.is_retired()) return Errc::closed;
+      VARVE_TRY(versions_.erase_reused(*one.writer, /*is_final=*/true));
       one.writer->release_rest();
     }
     one.writer->shared_file()->mapping->finish();

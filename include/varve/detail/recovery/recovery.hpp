@@ -285,16 +285,27 @@ inline Result<void> blank_last_page(StorageFile& file, Position end) {
   return file.write_at(begin, Bytes(pages).first(size));
 }
 
+// Those who followed the dead writer still look at the place of the next frame.
+inline Result<void> cut_after_end(const TailSegment& segment) {
+  const std::uint64_t size = whole_pages(used_end(segment).value + frame_header_bytes);
+  return size < segment.file_size ? segment.file->file->resize(size) : Result<void>();
+}
+
+// Durably erases the old bytes of a reused file, because no opening looks for them once it is sealed.
+inline Result<void> erase_reused(const TailSegment& segment) {
+  const SegmentFile& file = *segment.file;
+  if (!file.header.is_reused()) return {};
+  auto erased = cut_after_end(segment);
+  if (erased) erased = blank_last_page(*file.file, used_end(segment));
+  // The log must open on a full disk, and a page that needs space has no old bytes.
+  if (erased || erased.error() == Errc::no_space) erased = file.file->sync();
+  return erased ? erased : Result<void>(file.named(erased.error()));
+}
+
 // Gives back the blank room after a segment's end, and writes its index: conveniences, so that
 // failing at them does not matter.
 inline void tidy(StorageBackend& storage, const LogId& log, const TailSegment& segment) {
-  const bool is_reused = segment.file->header.is_reused();
-  if (!segment.scan.torn() || is_reused) {
-    // Those who followed the dead writer still look at the place of the next frame.
-    const std::uint64_t size = whole_pages(used_end(segment).value + frame_header_bytes);
-    if (size < segment.file_size) (void)segment.file->file->resize(size);
-    if (is_reused) (void)blank_last_page(*segment.file->file, used_end(segment));
-  }
+  if (!segment.scan.torn() && !segment.file->header.is_reused()) (void)cut_after_end(segment);
   (void)store_index(storage, *segment.index, {segment.meta.base_offset},
                     {log, segment.meta.id, segment.meta.end_position});
 }
@@ -418,6 +429,8 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
   // Files may have been named, but their names not synced, before the crash.
   if (!found.was_idle) VARVE_TRY(storage.sync_names());
   const bool goes_on = options.replicator && !sealed.empty() && !sealed.back()->scan.ended;
+  for (const TailSegment* segment : sealed)
+    if (!goes_on || segment != sealed.back()) VARVE_TRY(erase_reused(*segment));
   if (goes_on) {
     VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found, resumable_lease));
     sealed.pop_back();

@@ -100,6 +100,24 @@ class VersionSet {
     return synced;
   }
 
+  // No opening looks for old bytes after the end of a sealed segment. So a reused file takes these
+  // two steps before the commit that seals it. Only a transient error of the first does not fail the
+  // log. `is_final`: no append follows, even if that commit fails.
+  Result<void> erase_reused(SegmentWriter& segment, bool is_final) {
+    auto erased = segment.erase_old(is_final);
+    if (erased || is_transient(erased.error())) return erased;
+    return complete([&] { return erased; });
+  }
+  // Its records must be durable already, because the system reports a failed write only once.
+  Result<void> sync_reused(const SegmentWriter& segment) {
+    const SegmentFile& file = *segment.shared_file();
+    if (!file.header.is_reused()) return {};
+    return complete([&]() -> Result<void> {
+      const auto synced = file.file->sync();
+      return synced ? synced : Result<void>(file.named(synced.error()));
+    });
+  }
+
   // Passes the files of dropped segments to DiskSpace, or deletes them, and returns how many are gone.
   // The others stay in the manifest for a later attempt. Only a failed sync is an error, and fails the log.
   Result<std::size_t> remove_files(const std::vector<DroppedSegment>& dropped) {
