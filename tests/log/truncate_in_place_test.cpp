@@ -1,6 +1,7 @@
 // Log::truncate_suffix leaves the whole frames of a large segment in their file.
 #include "support/comes_true.hpp"
 #include "support/reusing_log.hpp"
+#include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"
 
@@ -120,6 +121,69 @@ TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log]
   const auto damaged = memory_with(files);
   REQUIRE(salvage(*damaged));
   CHECK(read_values(open_log(damaged, {}), {}) == read_values(large.log, {}));
+}
+
+// What salvage finds in a copy of the files that lacks the manifest.
+std::vector<std::string> salvaged_values(StorageBackend& storage) {
+  Files files = copy_files(storage);
+  files.erase("MANIFEST");
+  const auto damaged = memory_with(files);
+  REQUIRE(salvage(*damaged));
+  return read_values(open_log(damaged, {}), {});
+}
+
+TEST_CASE("truncate_suffix: an end between frames holds without the manifest", "[log][truncate]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  const Options options{.background = Background::manual};
+  Log log = open_log(storage, options);
+  const std::vector<std::string> kept(3, std::string(GENERATE(10U, 700'000U), 'x'));
+  for (const std::string& value : {kept[0], kept[1], kept[2], std::string("removed")})
+    REQUIRE(append_text(log, value, {Ack::disk}));
+  REQUIRE(log.truncate_suffix({3}));
+  if (GENERATE(false, true)) {
+    REQUIRE(append_text(log, "removed too", {Ack::disk}));
+    REQUIRE(log.truncate_suffix({3}));
+  }
+
+  // Recovery and closing drop the empty segment that names the end.
+  const auto left = storage->copy_after_kill(make_memory_storage()).value();
+  const auto check = [&] {
+    const auto cut = left->copy_after_kill(make_memory_storage()).value();
+    REQUIRE(cut->cut_power({.keep = 0}));
+    CHECK((salvaged_values(*cut) == kept));
+  };
+  check();
+  left->on_call([&](StorageOp op, std::string_view) {
+    if (op == StorageOp::sync_names) check();
+  });
+  const Log recovered = open_log(left, options);
+  left->on_call({});
+  check();
+  storage->on_call([&](StorageOp op, std::string_view) {
+    if (op == StorageOp::sync_names)
+      CHECK((salvaged_values(*storage->copy_after_kill(make_memory_storage()).value()) == kept));
+  });
+  REQUIRE(log.close());
+  storage->on_call({});
+}
+
+TEST_CASE("truncate_suffix: a read-only log that reloads meanwhile notices it", "[log][truncate]") {
+  const auto files = make_memory_storage();
+  const auto watched = std::make_shared<FaultyStorage>(files);
+  Log log = open_log(files, {.background = Background::manual});
+  for (int i = 0; i < 4; ++i) REQUIRE(append_text(log, "old", {Ack::disk}));
+  const Log tailer = open_log(watched, {.access = Access::read_only});
+  Reader reader = tailer.reader({4});
+  // The tailer has read the manifest of the trim when the file gets shorter.
+  watched->on_call([&](StorageOp op, std::string_view) {
+    if (op == StorageOp::list && log.end_offset() == Offset{4}) CHECK(log.truncate_suffix({2}));
+  });
+  REQUIRE(log.truncate_prefix({1}));
+  REQUIRE(comes_true([&] { return tailer.end_offset() == Offset{2}; }));
+  watched->on_call({});
+  for (int i = 0; i < 4; ++i) REQUIRE(append_text(log, "new", {Ack::disk}));
+  REQUIRE(comes_true([&] { return tailer.end_offset() == Offset{6}; }));
+  CHECK(fails_with(reader.next(), Errc::offset_out_of_range, {"truncated at offset 2"}));
 }
 
 TEST_CASE("truncate_suffix: without reuse, the removed records leave at once", "[log][truncate]") {

@@ -371,6 +371,8 @@ Result<void> Log::Impl::close_writer() {
   features.close(CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
+  // Closing drops an empty last segment, which tells salvage where the one before it ends.
+  if (closed) (void)editor->reclaimer.erase_tails(core->marks.end.load());
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
   editor->reclaimer.close();

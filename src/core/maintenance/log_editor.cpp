@@ -1,5 +1,5 @@
-// LogEditor: the changes that move the end of a log or empty it. They leave it without an active
-// segment, as recovery does.
+// LogEditor: the changes that move the end of a log or empty it. Their commits leave it without an
+// active segment, as recovery does.
 #include "maintenance/log_editor.hpp"
 
 #include <algorithm>
@@ -115,6 +115,7 @@ Result<std::optional<Changes>> LogEditor::change_end(const ChangeEnd& change) {
     appender.discard_spare();
   }
   reclaimer.remove_dropped();
+  reclaimer.hand_over();
   return changes;
 }
 
@@ -124,31 +125,52 @@ Result<void> LogEditor::truncate_prefix(Offset new_start) {
 }
 
 Result<void> LogEditor::truncate_suffix(Offset new_end) {
+  // Salvage takes an earlier tail for records once the segment after it is gone.
+  if (new_end.value < core.marks.end.load() && !core.failure.happened())
+    (void)reclaimer.erase_tails(new_end.value);
+  bool has_new_name = false;
   const auto truncate = [&](EndChange& change) -> Result<void> {
     const PausedEnd& paused = change.pause.end();
     VARVE_TRY(check_new_end(core, new_end.value));
     if (new_end.value == paused.end.next_offset) return {};
     VARVE_TRY_ASSIGN(const SegmentPrefix prefix, prepare_prefix(versions, paused, new_end.value));
-    const std::optional<Rewritten>& copy = prefix.copy;
+    has_new_name = prefix.has_new_file;
     const VersionEdit edit =
         truncate_edit(*change.version, paused, new_end.value, prefix.segments());
     auto committed = change.commit(edit, [&]() -> Result<void> {
-      if (copy) VARVE_TRY(put_in_place(versions, *copy));
+      if (prefix.copy) VARVE_TRY(put_in_place(versions, *prefix.copy));
       sealer.finish(paused.unrecorded(*change.version), *change.changes);
-      if (prefix.shortened) finish_shortened(core, *prefix.shortened);
-      return {};
+      return prefix.shortened ? finish_shortened(core, prefix) : Result<void>();
     });
-    if (!committed && copy && !core.failure.happened())
-      (void)core.storage->remove(compact_name({copy->meta.base_offset}));
+    if (!committed && !core.failure.happened())
+      if (const auto scratch = prefix.scratch_name()) (void)core.storage->remove(*scratch);
     return committed;
   };
   VARVE_TRY_ASSIGN(const auto changes, change_end(truncate));
   if (!changes) return {};
-  // No later segment names the end of this one any more, so salvage would take a tail for records.
-  (void)guarded([&] { (void)reclaimer.erase_tails(new_end.value); });
+  const auto secured = versions.complete([&] { return secure_end(new_end.value, has_new_name); });
   core.events.write(events::suffix_truncated, changes->old_end, new_end,
                     std::uint64_t{changes->removed.size()});
   sealer.report(*changes);
+  return secured;
+}
+
+// Makes the new end durable without the manifest too, because salvage would take a tail for records.
+// The next segment's first frame names the end before a tail. A file without a tail needs only its
+// name, and shares that sync with the next segment, which the next append would have to begin anyway.
+Result<void> LogEditor::secure_end(std::uint64_t end_offset, bool has_new_name) {
+  const bool has_tail = reclaimer.has_tail_at(end_offset);
+  if (!has_tail && !has_new_name) return {};
+  bool has_next = false;
+  (void)guarded([&] { has_next = appender.reserve_append(0).has_value(); });
+  if (has_tail) {
+    if (has_next) VARVE_TRY(appender.flusher().sync_files());
+    if (!has_next) (void)guarded([&] { (void)reclaimer.erase_tails(end_offset); });
+    return core.failure.happened() ? core.failure.answer() : Result<void>();
+  }
+  if (!has_next) return versions.sync_names();
+  VARVE_TRY_ASSIGN(const auto synced, appender.flusher().sync_rolled());
+  appender.flusher().tell(synced);
   return {};
 }
 

@@ -56,6 +56,7 @@ struct LogEditor {
   Result<bool> skip_beyond_end(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
                                const PrefixTrimmer::Check& check);
   Result<std::optional<Changes>> change_end(const ChangeEnd& change);
+  Result<void> secure_end(std::uint64_t end_offset, bool has_new_name);
 
   std::atomic<bool> has_only_commits_{false};
 };

@@ -11,23 +11,36 @@
 
 namespace varve::inline v0::detail {
 
-// A suffix truncation begins an epoch at the end of its copy, which follows the segment with the tail.
-// Without a copy, only a file that is longer than a recovered one is worth a look.
+// A suffix truncation begins an epoch at the end of the segment with the tail, or of its copy.
 void Reclaimer::recover() {
   (void)space_.keep_reserve();
   const auto version = versions_.current();
   for (const EpochStart& epoch : version->facts->epochs) {
     const auto last = version->segments->find(epoch.offset - 1);
     if (!last || version->facts->replicated) continue;
-    const auto look_at = [&](const std::optional<SegmentMeta>& one, std::uint64_t bytes_min) {
-      const auto file = one ? core_.storage->stat(one->name()) : FileStatus();
-      if (file && file->size > bytes_min &&
+    const auto look_at = [&](const std::optional<SegmentMeta>& one) {
+      if (!one) return;
+      const auto file = core_.storage->stat(one->name());
+      if (file && file->size > one->end_position &&
           has_tail(*core_.storage, *one, core_.log).value_or(false))
         space_.add_tail(*one, file->size, /*is_new=*/false);
     };
-    look_at(last, whole_pages(last->end_position + frame_header_bytes));
-    if (last->is_compacted()) look_at(version->segments->find(last->base_offset - 1), 0);
+    look_at(last);
+    if (last->is_compacted()) look_at(version->segments->find(last->base_offset - 1));
   }
+}
+
+bool Reclaimer::has_work() {
+  return space_.holds_removed() || space_.has_head_to_erase() ||
+         !core_.current.facts()->dropped.empty();
+}
+
+void Reclaimer::hand_over() {
+  Tasks& tasks = core_.tasks;
+  if (!tasks.has_threads() || !space_.holds_removed() || tasks.wake(Work::free_space)) return;
+  if (core_.closed.load() || core_.failure.happened()) return;
+  space_.free_now();
+  (void)guarded([&] { (void)erase_tails(); });
 }
 
 void Reclaimer::free_some(Deadline& next) {
@@ -61,6 +74,7 @@ bool Reclaimer::free_now() {
 
 Result<void> Reclaimer::finish_trim() {
   remove_dropped();
+  hand_over();
   // A replica's entries must first be released, so the background does it there.
   if (!space_.erases_at_once() || core_.replicated) return {};
   auto erased = erase_head(/*waits=*/true);
@@ -164,11 +178,17 @@ void Reclaimer::erase_when_due(Deadline& next) {
   core_.tell_trouble(erased.error());
 }
 
-Result<void> Reclaimer::erase_tails(std::optional<std::uint64_t> end_offset) {
+bool Reclaimer::has_tail_at(std::uint64_t end_offset) {
+  Deadline ignored;
+  return std::ranges::count(space_.due_tails(/*all=*/true, ignored), end_offset,
+                            &SegmentMeta::end_offset) != 0;
+}
+
+Result<void> Reclaimer::erase_tails(std::uint64_t end_offset_min) {
   Deadline ignored;
   Result<void> all;
   for (const SegmentMeta& segment : space_.due_tails(/*all=*/true, ignored))
-    if (end_offset.value_or(segment.end_offset) == segment.end_offset)
+    if (segment.end_offset >= end_offset_min)
       if (auto erased = erase_tail(segment); !erased) all = std::move(erased);
   return all;
 }

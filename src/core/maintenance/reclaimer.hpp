@@ -18,6 +18,12 @@ class Reclaimer {
   // After opening: finds the tails, and renews the reserve as far as the disk allows.
   void recover();
 
+  // Whether there are removed records or files that free_some() must see to.
+  bool has_work();
+
+  // Leaves those to the background, or erases them now if it gets no thread.
+  void hand_over();
+
   // One step in the background. Lowers `next` to when the next one is due.
   void free_some(Deadline& next);
 
@@ -30,8 +36,10 @@ class Reclaimer {
   // Ends a call that has moved the start. An error: removed records that had to be erased are not.
   Result<void> finish_trim();
 
-  // Erases the tail of the segment that ends at this offset, or of all.
-  Result<void> erase_tails(std::optional<std::uint64_t> end_offset = {});
+  bool has_tail_at(std::uint64_t end_offset);
+
+  // Erases the tails of the segments that end at or after this offset.
+  Result<void> erase_tails(std::uint64_t end_offset_min = 0);
 
   // Erases all removed records now, apart from those in a first segment that stays.
   Result<void> erase_all();

@@ -10,6 +10,7 @@
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_output.hpp"
+#include "varve/detail/segment/segment_tail.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/store/filename.hpp"
 
@@ -202,6 +203,31 @@ std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offse
   return made;
 }
 
+// Ends the segment at `end_offset`, if a frame ends there. Verifies the frames after `known`, or all
+// if that is null.
+std::optional<Rewritten> shorten_exactly(const Segment& segment, const Rewritten* known,
+                                         std::uint64_t end_offset, const Options& options) {
+  if (segment.meta().is_compacted()) return std::nullopt;  // it may be named `<base>.compact`
+  Rewritten made{segment.meta(), {}, std::make_unique<GrowingIndex>(options.index_interval_bytes)};
+  SegmentState end = made.meta.start();
+  if (known != nullptr) {
+    const SegmentMeta& meta = known->meta;
+    end = {{meta.end_position}, meta.end_offset, meta.end_sequence, no_time, meta.newest_ms};
+    for (std::size_t i = 0; i < known->index->size(); ++i) made.index->add((*known->index)(i));
+  }
+  const SegmentFrames frames = segment.frames();
+  for (SegmentWalk walk(frames.reader(), end); end.next_offset < end_offset; end = walk.state()) {
+    const auto frame = walk.read();
+    if (!frame || frame->state != FrameState::sealed) return std::nullopt;
+    if (!frame->header.is_control())
+      made.index->add({end.next_offset, end.position.value, end.newest_ms});
+    walk.accept(*frame);
+  }
+  if (end.next_offset != end_offset) return std::nullopt;
+  made.meta.end_at(end);
+  return made;
+}
+
 Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentMeta* shortened,
                               std::uint64_t end_offset, std::int64_t append_time_ms) {
   const SegmentMeta& segment = from.meta();
@@ -266,7 +292,20 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
 
   SegmentPrefix prefix;
   if (may_shorten) prefix.shortened = shorten(from, end_offset, core.options);
-  const SegmentMeta* const shortened = prefix.shortened ? &prefix.shortened->meta : nullptr;
+  const Rewritten* const known = prefix.shortened ? &*prefix.shortened : nullptr;
+  // A large file that keeps little is dropped instead, so that it is freed in steps.
+  if (auto exact = known != nullptr || !may_shorten
+                       ? shorten_exactly(from, known, end_offset, core.options)
+                       : std::nullopt) {
+    prefix = {.shortened = std::move(exact), .has_new_file = !may_shorten};
+    const auto name = prefix.scratch_name();
+    if (!name) return prefix;
+    const auto copied = copy_without_tail(*core.storage, prefix.shortened->meta, core.log, *name);
+    if (copied) return prefix;
+    (void)core.storage->remove(*name);
+    return copied.error();
+  }
+  const SegmentMeta* const shortened = known != nullptr ? &known->meta : nullptr;
   const std::uint64_t base_offset = shortened ? shortened->end_offset : segment.base_offset;
   auto copy = copy_prefix(core, from, shortened, end_offset, append_time_ms);
   if (!copy) (void)core.storage->remove(compact_name({base_offset}));
@@ -318,12 +357,19 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
   return std::optional(std::move(made));
 }
 
-void finish_shortened(LogCore& core, const Rewritten& shortened) {
-  const SegmentMeta& meta = shortened.meta;
-  (void)store_index(*core.storage, *shortened.index, {meta.base_offset},
+Result<void> finish_shortened(LogCore& core, const SegmentPrefix& prefix) {
+  const SegmentMeta& meta = prefix.shortened->meta;
+  (void)store_index(*core.storage, *prefix.shortened->index, {meta.base_offset},
                     {core.log, meta.id, meta.end_position});  // optional
-  if (const auto file = core.storage->stat(meta.name()))
-    core.space.add_tail(meta, file->size, /*is_new=*/true);
+  if (prefix.has_new_file) {
+    VARVE_TRY(core.storage->rename(compact_name({meta.base_offset}), meta.name()));
+    core.segments.forget({meta});
+    core.space.note_tail_erased(meta.id);
+    return {};
+  }
+  VARVE_TRY_ASSIGN(const FileStatus file, core.storage->stat(meta.name()));
+  core.space.add_tail(meta, file.size, /*is_new=*/true);
+  return {};
 }
 
 }  // namespace varve::inline v0::detail

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "varve/detail/segment/segment_meta.hpp"
@@ -14,16 +15,24 @@
 namespace varve::inline v0::detail {
 
 // The last frame that keeps records is copied, and those before it stay where they are. A short
-// prefix is copied entirely.
+// prefix is copied entirely. If a frame ends at the new end, the segment is only shortened.
 struct SegmentPrefix {
   std::optional<Rewritten> shortened{};  // the same segment and file with an earlier end
   std::optional<Rewritten> copy{};       // a compacted segment after it
+  // `shortened` is small, and has a new file without the tail. The commit does not depend on it.
+  bool has_new_file = false;
 
   std::vector<SegmentMeta> segments() const {
     std::vector<SegmentMeta> all;
     if (shortened) all.push_back(shortened->meta);
     if (copy) all.push_back(copy->meta);
     return all;
+  }
+
+  // The file that was written, if any.
+  std::optional<std::string> scratch_name() const {
+    if (!copy && !has_new_file) return std::nullopt;
+    return compact_name({(copy ? copy : shortened)->meta.base_offset});
   }
 };
 
@@ -46,7 +55,8 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
                                                    StorageBackend& to, LogId to_log,
                                                    bool is_replica = false);
 
-// Once the manifest lists the segment: writes its index, and tells DiskSpace of its tail.
-void finish_shortened(LogCore& core, const Rewritten& shortened);
+// Once the manifest lists the shortened segment: writes its index, and renames its new file or tells
+// DiskSpace of its tail. Does not sync the name.
+Result<void> finish_shortened(LogCore& core, const SegmentPrefix& prefix);
 
 }  // namespace varve::inline v0::detail

@@ -531,9 +531,15 @@ Result<bool> Follower::reload() {
   replaced_ = was_replaced(*manifest, file_gone);
   if (replaced_) return log_replaced();
   if (manifest->generation == generation_) return false;
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*core_.storage, core_.options));
-  VARVE_TRY(adopt(std::move(recovered)));
-  return true;
+  for (int attempt = 0; attempt < attempts_beside_writer; ++attempt) {
+    VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*core_.storage, core_.options));
+    // A suffix truncation meanwhile may have shortened a file, and readers must learn of it.
+    VARVE_TRY_ASSIGN(const auto after, load_manifest(*core_.storage));
+    if (after && !after->replicated && after->epoch() != recovered.manifest.epoch()) continue;
+    VARVE_TRY(adopt(std::move(recovered)));
+    return true;
+  }
+  return false;
 }
 
 }  // namespace varve::inline v0::detail

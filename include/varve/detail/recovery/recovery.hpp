@@ -23,6 +23,7 @@
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/survey.hpp"
 #include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_tail.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
@@ -450,6 +451,19 @@ inline Result<void> settle_tail(StorageBackend& storage, const Options& options,
   return {};
 }
 
+// Recovery drops an empty last segment, which may be all that tells salvage where the one before it
+// ends. So that one loses its tail first. Without room for a copy, DiskSpace gets the tail.
+inline Result<void> erase_last_tail(StorageBackend& storage, const Manifest& manifest) {
+  if (manifest.replicated || manifest.segments.empty()) return {};
+  const SegmentMeta& last = manifest.segments.back();
+  if (!has_tail(storage, last, manifest.log).value_or(false)) return {};
+  const std::string copy = free_name(~last.id);
+  if (copy_without_tail(storage, last, manifest.log, copy) && storage.rename(copy, last.name()))
+    return storage.sync_names();
+  (void)storage.remove(copy);
+  return {};
+}
+
 // The files of segments that the log does not have any more. None may stand where the next begins.
 inline Result<void> remove_left(StorageBackend& storage, Manifest& manifest) {
   // A process that was killed may not have made durable the manifest that drops it.
@@ -521,6 +535,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
     if (!found.tail.empty()) recovered.active = std::move(found.tail.back());
   } else {
     VARVE_TRY(settle_tail(storage, options, found, recovered, resumable_lease));
+    VARVE_TRY(erase_last_tail(storage, recovered.manifest));
   }
   // A power loss can bring them back beside a clean manifest too.
   remove_stray_indexes(storage, recovered.manifest, found.inventory);

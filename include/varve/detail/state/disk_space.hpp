@@ -74,6 +74,12 @@ class DiskSpace {
     return std::erase_if(files_, [&](const File& file) { return remove(file); }) != 0;
   }
 
+  // Whether there are such files, or tails.
+  bool holds_removed() {
+    const std::lock_guard lock(mutex_);
+    return !files_.empty() || !tails_.empty();
+  }
+
   // `is_new`: it was not found by opening the log, so it may stay for a while.
   void add_tail(const SegmentMeta& segment, std::uint64_t file_bytes, bool is_new);
   // The listed segments whose tails must go now, or `all` that have one.
