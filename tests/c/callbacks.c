@@ -175,6 +175,9 @@ static void a_new_thread_calls_the_hook(void) {
   static char wanted[] = "varve-record";
   OK(varve_set_thread_hook(thread_started, wanted));
   varve_log* log = open_log(NULL);
+  uint64_t sealed_end;
+  append(log, "a", VARVE_ACK_OS);
+  OK(varve_roll(log, &sealed_end)); /* the first work for that thread */
   CHECK(received() == 1);
   OK(varve_close(log));
   OK(varve_set_thread_hook(NULL, NULL));

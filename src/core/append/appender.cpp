@@ -288,7 +288,8 @@ Result<void> Appender::begin_writing() {
     as_closed_ = false;
   }
   if (active_) {
-    VARVE_TRY(active_->space().make_ready(active_->position().value + end_frame_bytes));
+    VARVE_TRY(active_->space().make_ready(active_->position().value + end_frame_bytes,
+                                          {small_page_bytes, small_page_bytes}));
     open_frame();
   }
   writing_ = true;

@@ -11,7 +11,8 @@ namespace varve::inline v0::detail {
   if (SharedSync* const member = flusher_.member()) member->note_append();
   Tasks& tasks = core_->tasks;
   if (!tasks.has_threads()) return;
-  if (!asked_.spare && wants_spare()) {
+  // The first append may be the only one.
+  if (!asked_.spare && wants_spare() && (core_->counters.batches.get() > 1 || core_->replicated)) {
     asked_.spare = true;
     tasks.wake(Work::prepare);
     if (core_->options.drop_oldest) tasks.wake(Work::maintain);  // makes room for the next segment

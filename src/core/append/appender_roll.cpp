@@ -23,8 +23,9 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
   const auto view = new_shared<ActiveView>();
   CurrentVersion::Roll draft(core_->current);
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
-  publish_active(install(std::move(next)), view, draft);
-  core_->tasks.wake(Work::maintain);
+  const std::optional<RolledSegment> previous = install(std::move(next));
+  publish_active(previous, view, draft);
+  if (previous || core_->replicated) core_->tasks.wake(Work::maintain);
   return check_open();
 }
 

@@ -60,6 +60,10 @@ void Appender::make_plan(std::uint64_t reach) noexcept {
   plan_ = policy_.plan(active_->base_position() + reach, journaled,
                        /*is_reused=*/reach <= active_->space().old().bytes);
   written_bytes_min_.store(plan_.written_bytes_min, std::memory_order_relaxed);
+  if (core_->counters.batches.get() != 0) return;
+  // The first append may be the only one, so nothing is prepared beyond it.
+  plan_.ahead_bytes = plan_.ahead_bytes_min = 0;
+  plan_.pages.step_bytes = plan_.pages.page_bytes;
 }
 
 Result<void> Appender::prepare_pages(std::uint64_t reach) {

@@ -33,7 +33,7 @@ bool is_absent(const StorageBackend& storage, std::string_view name) {
 
 void FileWatch::start(StorageLock& lock) noexcept {
   lock_ = &lock;
-  next_check_ = Steady::now();
+  expire();
 }
 
 Result<void> FileWatch::check(const SegmentFile* active) {
@@ -42,7 +42,7 @@ Result<void> FileWatch::check(const SegmentFile* active) {
   if (const auto now = Steady::now(); now >= next_check_) {
     if (lock_->names_changed() || incomplete_) {
       // After a pause the background would find a deleted sealed segment only once this call has
-      // been acknowledged, and closing would not wait for it at all.
+      // been acknowledged, and closing would not wait for it at all. The first check starts no thread.
       const bool overdue = now >= next_check_ + file_check_interval;
       Result<void> found;
       const bool finished = guarded([&] {
@@ -51,7 +51,8 @@ Result<void> FileWatch::check(const SegmentFile* active) {
       });
       incomplete_ = !finished || !found;
       VARVE_TRY(fail_on(found));
-      sealed_due_.store(true);
+      if ((!overdue || incomplete_) && !core_.current.list()->sealed.empty())
+        sealed_due_.store(true);
     }
     sealed_requested_ = sealed_due_.load();
     // An error leaves the check due, so that appends resume as soon as there is space.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "platform/platform.hpp"
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -125,6 +126,13 @@ Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
   auto recovered = recover_for_writing(storage, options, 0);
   if (recovered) lock.mark_recovered();
   return recovered;
+}
+
+// For a log that has work on a timer, which no call would do in its place.
+Result<void> start_threads(Tasks& tasks) {
+  for (const Work work : {Work::prepare, Work::maintain, Work::free_space})
+    VARVE_TRY(tasks.start(work));
+  return {};
 }
 
 }  // namespace
@@ -255,25 +263,32 @@ Result<void> Log::Impl::start_tasks() {
   core->segments.forget_below(offset_max.value);  // what opening has mapped got no timer
   add_close_idle();
   // What matters of their errors is told to the observer and to appends.
-  VARVE_TRY(tasks.start(Work::prepare, [this](Deadline& next) {
+  tasks.add(Work::prepare, [this](Deadline& next) {
     (void)report_failure(maintenance->prepare());
     // Without a retry, an idle log would never learn that the failure has ended.
     if (maintenance->cannot_prepare()) be_called_in(next, std::chrono::seconds(1));
-  }));
-  VARVE_TRY(tasks.start(Work::maintain,
-                        [this](Deadline& next) { (void)report_failure(maintenance->run(next)); }));
-  VARVE_TRY(tasks.start(Work::free_space, [this](Deadline& next) {
+  });
+  tasks.add(Work::maintain,
+            [this](Deadline& next) { (void)report_failure(maintenance->run(next)); });
+  tasks.add(Work::free_space, [this](Deadline& next) {
     editor->reclaimer.free_some(next);
     core->tell_failure();
-  }));
+  });
   write_out.emplace(*core, *appender);  // WritePolicy decides whether it gets work
+  // For what has grown old since the log was open last, and what it did not get to remove then.
+  const Options& options = core->options;
+  const bool is_due = forgets(options.retention) || options.delete_consumed ||
+                      core->policies.roll_age().count() != 0 || editor->trimmer.has_spent() ||
+                      editor->trimmer.has_deferred();
+  const bool syncs = options.sync.every_bytes != 0 || options.sync.every.count() > 0;
+  // Otherwise the first work starts its thread. But a thread may inherit its creator's scheduling,
+  // so an application that has chosen one for the opening thread gets the threads from that.
+  if (is_due || syncs || replica || editor->reclaimer.has_work() ||
+      !platform::has_process_scheduling())
+    VARVE_TRY(start_threads(tasks));
   tasks.wake(Work::compact);
   core->space.note();
-  // For what has grown old since the log was open last, and what it did not get to remove then.
-  if (forgets(core->options.retention) || core->options.delete_consumed ||
-      core->policies.roll_age().count() != 0 || editor->trimmer.has_spent() ||
-      editor->trimmer.has_deferred())
-    tasks.wake(Work::maintain);
+  if (is_due) tasks.wake(Work::maintain);
   return {};
 }
 
@@ -286,6 +301,7 @@ Result<void> Log::set_retention(const Retention& retention) {
   VARVE_TRY(check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
+  VARVE_TRY(start_threads(impl_->core->tasks));
   impl_->core->policies.set_retention(retention);
   impl_->core->tasks.wake(Work::maintain);
   return {};
@@ -300,6 +316,7 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   VARVE_TRY(check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
+  VARVE_TRY(start_threads(impl_->core->tasks));
   if (changed.compaction) VARVE_TRY(changed.compaction->attach({*impl_}));
   impl_->core->policies.set_compaction(std::move(changed.compaction));
   impl_->core->tasks.wake(Work::maintain);

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
@@ -14,6 +16,24 @@ namespace {
 
 bool has_writer(const std::vector<RolledSegment>& rolled, const RolledSegment& wanted) {
   return std::ranges::count(rolled, wanted.writer, &RolledSegment::writer) != 0;
+}
+
+// Adds the new entries to the index of an earlier closing. Those that readers have mapped stay as
+// they are, and a torn index fails its checksum. False: the index must be written anew.
+bool extend_index(const LogCore& core, const SegmentWriter& writer, const SegmentMeta& meta) {
+  const auto file = core.storage->open(index_name({meta.base_offset}), OpenMode::write);
+  if (!file) return false;
+  const auto encoded = encode_index(*writer.index(), {core.log, meta.id, meta.end_position});
+  const Bytes wanted(encoded);
+  const std::uint64_t size = (*file)->size().value_or(0);
+  if (size < index_header_bytes || size > wanted.size()) return false;
+  std::vector<std::byte> stored(static_cast<std::size_t>(size));
+  if ((*file)->read_at({0}, stored).value_or(0) != size ||
+      std::memcmp(stored.data() + index_header_bytes, wanted.data() + index_header_bytes,
+                  stored.size() - index_header_bytes) != 0)
+    return false;
+  return (size == wanted.size() || (*file)->write_at({size}, wanted.subspan(stored.size()))) &&
+         (*file)->write_at({0}, wanted.first(index_header_bytes));
 }
 
 }  // namespace
@@ -154,12 +174,15 @@ Result<void> Sealer::mark_clean() {
   const auto meta = active ? std::optional(active->meta(false)) : std::nullopt;
   const bool is_blank = active && active->is_blank();
   if (active && !is_blank) {
-    (void)write_index(*active, *meta);
+    if (!extend_index(core_, *active, *meta)) (void)write_index(*active, *meta);
     // The next frame's header stays, because tailers look there for more.
     StorageFile& file = *active->shared_file()->file;
     auto trimmed = active->erase_old(/*is_final=*/true);
     if (trimmed) trimmed = file.resize(whole_pages(active->position().value + frame_header_bytes));
-    if (trimmed) trimmed = file.sync();
+    // The sync of the last frame has covered that header, and only zeros follow it. But a recovered
+    // replica may have just got the header, and old bytes must not return to a reused file.
+    const bool needs_sync = core_.replicated || active->shared_file()->header.is_reused();
+    if (trimmed && needs_sync) trimmed = file.sync();
     if (!trimmed) {
       core_.fail(trimmed.error());
       return trimmed;

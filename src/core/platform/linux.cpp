@@ -57,10 +57,11 @@ bool is_ordinary_policy(int policy) noexcept {
   return policy == SCHED_OTHER || policy == SCHED_BATCH || policy == SCHED_IDLE;
 }
 
+using Cores = std::array<cpu_set_t, 8>;  // for the 8,192 that Linux supports
+
 // A main thread with fewer cores than the caller, or with a real-time policy, is itself a special
 // worker. Background work must not compete with it.
 void give_main_thread_cores(pthread_t thread) noexcept {
-  using Cores = std::array<cpu_set_t, 8>;  // for the 8,192 that Linux supports
   Cores inherited{};
   Cores wanted{};
   constexpr std::size_t size = sizeof(Cores);
@@ -182,6 +183,17 @@ bool is_below_process_priority() noexcept {
   const pid_t main_thread = ::getpid();
   return nice_value(0) > nice_value(main_thread) ||
          (scheduling_policy(0) == SCHED_IDLE && scheduling_policy(main_thread) != SCHED_IDLE);
+}
+
+bool has_process_scheduling() noexcept {
+  const pid_t main_thread = ::getpid();
+  Cores own{};
+  Cores wanted{};
+  (void)::sched_getaffinity(0, sizeof(Cores), own.data());
+  (void)::sched_getaffinity(main_thread, sizeof(Cores), wanted.data());
+  return CPU_EQUAL_S(sizeof(Cores), own.data(), wanted.data()) &&
+         nice_value(0) == nice_value(main_thread) &&
+         scheduling_policy(0) == scheduling_policy(main_thread);
 }
 
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,

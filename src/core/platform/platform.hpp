@@ -41,6 +41,9 @@ void take_process_priorities() noexcept;
 // Whether the caller's priority is below the main thread's. Only privileged threads can undo that.
 bool is_below_process_priority() noexcept;
 
+// Whether the caller has the main thread's cores, policy and nice value.
+bool has_process_scheduling() noexcept;
+
 // Sleeps if `word` has `value`, until wake() or spuriously. Returns false at the deadline.
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept;

@@ -98,6 +98,7 @@ void name_thread([[maybe_unused]] pthread_t thread, [[maybe_unused]] const char*
 void give_process_cores_and_policy(pthread_t /*thread*/) noexcept {}
 void take_process_priorities() noexcept {}
 bool is_below_process_priority() noexcept { return false; }
+bool has_process_scheduling() noexcept { return true; }
 
 bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
           const Deadline& deadline) noexcept {

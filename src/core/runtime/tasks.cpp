@@ -68,8 +68,12 @@ void Tasks::add(Work work, Run run) {
 }
 
 Result<void> Tasks::start(Work work, Run run) {
-  if (!has_threads_) return {};
   add(work, std::move(run));
+  return start(work);
+}
+
+Result<void> Tasks::start(Work work) {
+  if (!has_threads_) return {};
   const std::lock_guard lock(mutex_);
   return state_->place(work, owner_);
 }

@@ -110,9 +110,14 @@ class SegmentAllocator {
     const auto old = core_.space.take_spare(header.capacity);
     if (old) header.mark_reused();
     old_ = old.value_or(OldBytes{});
-    // A reused file gains nothing from zeros that are synced in advance.
-    auto created =
-        create(header, old ? PageShape{small_page_bytes, 2 * small_page_bytes} : first_pages, old_);
+    // A reused file gains nothing from zeros that are synced in advance. The first segment after
+    // opening or a truncation gets few, because an append waits for them and may be the only one. On
+    // a short disk they also secure the space.
+    PageShape pages = first_pages;
+    if (!core_.current.list()->active && header.capacity >= core_.options.segment_bytes)
+      pages = {small_page_bytes, segment_bytes_min};
+    if (old) pages = {small_page_bytes, 2 * small_page_bytes};
+    auto created = create(header, pages, old_);
     if (!created && old) {
       (void)core_.storage->remove(spare_name);  // which may free the space for a new one
       return prepare_locked(body_bytes, first_pages);

@@ -186,6 +186,12 @@ class SegmentSpace {
   // The caller holds mutex_, here and below.
   Result<void> reserve_to(std::uint64_t end, std::uint64_t page_bytes = small_page_bytes) {
     if (end <= reserved_) return {};
+    // A reopened log may take only a small record, which then does not change the file's size.
+    if (reserved_ == 0 && reserve_bytes_ == 0) {
+      const std::uint64_t pages = std::min(capacity(), whole_pages(end));
+      VARVE_TRY_ASSIGN(reserved_, reserve(file_, pages, pages));
+      return {};
+    }
     std::uint64_t step = std::clamp(capacity() / 8, step_bytes_min, step_bytes_max);
     if (reserve_bytes_ != 0) {
       const std::uint64_t growth =

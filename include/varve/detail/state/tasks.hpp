@@ -49,6 +49,7 @@ class VARVE_EXPORT Tasks {
 
   // The same for a task that the log cannot do without: it gets its thread now, or this fails.
   Result<void> start(Work work, Run run);
+  Result<void> start(Work work);  // one that was added
 
   // Runs the task soon. Safe under any lock, after closing and after fork(). Returns false if it is
   // not defined, is stopped, or got no thread.
