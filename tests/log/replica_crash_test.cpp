@@ -12,6 +12,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/small_disk.hpp"
 #include "support/sweep.hpp"
 #include "varve/detail/base/try.hpp"
@@ -155,16 +156,19 @@ TEST_CASE("replica: the power may go while a cut is finished that a dead process
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   const LoneReplica replica;
   replica.replicator->agrees = false;
+  detail::Manifest older;
   {
     Log log = open_log(storage, replica.options());
     for (int i = 0; i < 5; ++i) REQUIRE(append_text(log, "x"));
     REQUIRE(log.close());
     log = open_log(storage, replica.options());
     REQUIRE(replica.log().append(std::vector{control("listed")}));
+    older = detail::load_manifest(*storage).value().value();
     storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST"});  // only the cache has it
     REQUIRE(!replica.log().truncate(2));
   }
   storage->clear_faults();
+  if (GENERATE(false, true)) rename_manifest_over(*storage, older);
   bool looks = true;
   storage->on_call([&](StorageOp, std::string_view) {
     if (!std::exchange(looks, false)) return;

@@ -13,6 +13,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replicator.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/storage_files.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
@@ -146,17 +147,21 @@ TEST_CASE("second crash: an older manifest finds the compacted segment that it l
           "[recovery][compaction]") {
   const Options options = compacting_log();
   const auto storage = faulty();
+  detail::Manifest older;
   {
     Log log = open_log(storage, options);
     append_keys(log);
     append_keys(log);
     compact_halfway(log, *storage);
+    older = detail::load_manifest(*storage).value().value();
     // The process dies when the next manifest, which does not list it any more, is written but not
     // durable.
     storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST", .times = 1000});
     REQUIRE(!log.truncate_prefix({110}));
   }
   storage->clear_faults();
+  REQUIRE(detail::load_manifest(*storage).value()->start_offset == 110);
+  if (GENERATE(false, true)) rename_manifest_over(*storage, older);
   compacted_file(*storage);
   bool looks = true;
   storage->on_call([&](StorageOp, std::string_view) {
@@ -385,6 +390,34 @@ TEST_CASE("second crash: indexes of segments that are gone go, too", "[recovery]
   CHECK(after.contains(detail::index_name(log.segments()[3].offsets.begin)));
 }
 
+TEST_CASE("second crash: the power may go while a log is opened whose manifest was just renamed",
+          "[recovery]") {
+  const auto storage = faulty();
+  Log log = open_log(storage);
+  REQUIRE(append_text(log, "one", {Ack::disk}));
+  REQUIRE(log.roll());
+  const detail::Manifest older = detail::load_manifest(*storage).value().value();
+  // Closing drops the empty segment, which the older manifest lists.
+  const std::string empty = detail::segment_name({1});
+  storage->inject({.ops = {StorageOp::remove}, .name = empty});
+  REQUIRE(log.close());
+  REQUIRE(storage->stat(empty));
+  rename_manifest_over(*storage, older);
+
+  storage->on_call([&](StorageOp op, std::string_view) {
+    if (op != StorageOp::sync_names) return;
+    for (std::uint64_t seed = 1; seed <= 25; ++seed) {
+      CAPTURE(seed);
+      const auto left = make_memory_storage();
+      REQUIRE(storage->copy_medium({.seed = seed, .keep = 0.5}, *left));
+      REQUIRE(open_log(left).end_offset() == Offset{1});
+    }
+  });
+  log = open_log(storage);
+  storage->on_call({});
+  CHECK_FALSE(storage->stat(empty));
+}
+
 TEST_CASE("second crash: the power may go while a log is opened that was closed in vain",
           "[recovery]") {
   for (std::uint64_t after = 0; after < 5; ++after) {
@@ -400,7 +433,7 @@ TEST_CASE("second crash: the power may go while a log is opened that was closed 
         REQUIRE(append_text(log, "one", {Ack::disk}));
         clock->set(5000);
         REQUIRE(log.tick());  // which seals the segment for its age
-        storage->inject({.ops = {StorageOp::sync_names}, .after = after});
+        storage->inject({.ops = {StorageOp::sync, StorageOp::sync_names}, .after = after});
         (void)log.close();
       }
       storage->clear_faults();

@@ -19,4 +19,14 @@ inline Files with_plain_manifest(Files files) {
   return files;
 }
 
+// Such a release renamed each manifest into place. This leaves what it did if it was killed before
+// syncing the directory: the current manifest, and `older` after a power loss.
+inline void rename_manifest_over(StorageBackend& storage, const detail::Manifest& older) {
+  const detail::Manifest current = detail::load_manifest(storage).value().value();
+  storage.remove("MANIFEST.spare").value();
+  write_files(storage, {{"MANIFEST", detail::encode_manifest(older)}});
+  write_file(storage, std::string(detail::manifest_new_name), detail::encode_manifest(current));
+  storage.rename(detail::manifest_new_name, "MANIFEST").value();
+}
+
 }  // namespace varve::test
