@@ -160,18 +160,21 @@ TEST_CASE("close: waits for a tick that gets room ready, for then the files may 
   options.segment_bytes = 16u << 20;
   Log log = open_log(storage, options);
   for (int i = 0; i < 40; ++i) REQUIRE(append_text(log, std::string(30'000, 'x')));
+  // Only a successful close shortens the segment, which waits for this step of the tick anyway.
+  const bool fails = GENERATE(false, true);
   std::atomic<bool> begun{false};
   std::future<bool> closed;
   bool waits = false;
   storage->on_call([&](StorageOp op, std::string_view name) {
     // Closing would wait for the manifest's spare in any case.
     if (op != StorageOp::allocate || !name.ends_with(".log") || begun.exchange(true)) return;
+    if (fails) storage->inject({.ops = {StorageOp::sync}});
     closed = std::async(std::launch::async, [&] { return log.close().has_value(); });
     waits = closed.wait_for(std::chrono::milliseconds(300)) == std::future_status::timeout;
   });
-  REQUIRE(log.tick());
+  REQUIRE((log.tick() || fails));
   REQUIRE(begun);
-  CHECK(closed.get());
+  CHECK(closed.get() == !fails);
   CHECK(waits);
 }
 

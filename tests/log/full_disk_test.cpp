@@ -12,6 +12,7 @@
 #include "support/lone_replica.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/small_disk.hpp"
+#include "varve/faulty_storage.hpp"
 
 namespace varve::test {
 namespace full_disk_tests {
@@ -179,6 +180,21 @@ TEST_CASE("full disk: the manifest has room for segments that it does not list y
   REQUIRE(log.sync());
   disk->overdraw(64u << 20);
   for (std::size_t i = 0; i < 20; ++i) CHECK(log.truncate_prefix(log.segments()[1].offsets.begin));
+}
+
+TEST_CASE("full disk: the manifest can list every segment that was begun", "[log][no_space]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage);
+  fill_segments(log, 3);
+  // Segments still find space, as they do in reused files.
+  storage->inject({.ops = {StorageOp::allocate},
+                   .name = "MANIFEST",
+                   .times = 1'000'000,
+                   .error = std::make_error_code(std::errc::no_space_on_device)});
+  append_until_refused(log);
+  const Offset end = log.end_offset();
+  CHECK(log.close());
+  CHECK(open_log(storage).end_offset() == end);
 }
 
 TEST_CASE("full disk: the manifest of a sparse copy gets its blocks when it opens",

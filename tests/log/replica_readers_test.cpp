@@ -19,6 +19,7 @@
 #include "support/lone_replicator.hpp"
 #include "support/temp_dir.hpp"
 #include "support/workload.hpp"
+#include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/salvage.hpp"
@@ -389,13 +390,18 @@ TEST_CASE("replica readers: a cut is told though its writer died before it could
   CHECK(drain(early).starts_with("aaab"));
   REQUIRE(replica->log.sync());
   REQUIRE(replica->log.tick());
-  storage->inject({.ops = {StorageOp::sync_names}});
+  storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST"});  // it is written, but not told
   REQUIRE(!replica->entries().truncate(agreed.index));
   storage->clear_faults();
   (void)other.end_offset();
   replica.reset();
 
+  // A tailer that is not told finds the cut by a timer, so the reads below may pass by chance.
+  const auto state = storage->open(detail::replica_name, OpenMode::read).value();
+  const auto cuts = [&] { return detail::ReplicaState::read_shown(*state).value().value().cuts; };
+  const std::uint64_t told = cuts();
   replica.emplace(storage);
+  CHECK(cuts() != told);
   replica->replicator->epoch = {2};
   replica->put('c', 1300, 20);
   Reader late = other.reader({0});

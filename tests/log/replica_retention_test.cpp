@@ -159,7 +159,7 @@ TEST_CASE("replica: a snapshot keeps entries without records that the replica ta
   replica.log().commit({1});
   REQUIRE(log.sync());
   REQUIRE(log.tick());
-  REQUIRE(log.snapshot(*to));
+  REQUIRE(log.snapshot(*to, {.share = true}));
   REQUIRE(replica.log().truncate(entries - 2));
   for (int i = 0; i < 3; ++i) REQUIRE(append_text(log, "other", {}));
   CHECK(verify(*to).value().intact());

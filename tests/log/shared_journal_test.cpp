@@ -171,6 +171,7 @@ TEST_CASE("journal: a write-back keeps the records of a log whose sync fails", "
   machine.disk("a")->inject({.ops = {StorageOp::sync}});
   REQUIRE(machine.journal->write_back());
   CHECK(append_text(log, "refused", {}).error() == Errc::failed);
+  if (GENERATE(false, true)) REQUIRE(machine.journal->write_back());  // finds it failed already
   if (GENERATE(false, true)) {
     machine.logs.erase("a");
     REQUIRE(machine.open("a"));

@@ -548,6 +548,28 @@ TEST_CASE("snapshot: beside a writer that appends, rolls and truncates is always
   CHECK(wrong == 0);
 }
 
+TEST_CASE("snapshot: links no newer segment that has taken the name of a listed one",
+          "[log][snapshot]") {
+  const TempDir directory;
+  Log log = open_log(directory.path() / "log");
+  fill_segments(log, 3);
+  REQUIRE(log.roll());
+  const Offset end = log.end_offset();
+  const std::string value(1000, 'y');
+  SnapshotOptions how{.share = true, .time_percent = 100, .verify = false};
+  bool is_replaced = false;
+  // After the first link, the other segments give way to new ones of the same names and sizes.
+  how.progress = [&](std::uint64_t, std::uint64_t) {
+    if (std::exchange(is_replaced, true)) return;
+    REQUIRE(log.truncate_suffix({0}));
+    while (log.end_offset() < end) REQUIRE(append_text(log, value));
+    REQUIRE(log.roll());
+  };
+  REQUIRE(snapshot(directory.path() / "log", directory.path() / "copy", how));
+  const auto copy = open_file_storage(directory.path() / "copy", false).value();
+  CHECK((values_of(copy) == read_values(log, {0})));
+}
+
 TEST_CASE("snapshot: is no log until it is verified", "[log][snapshot]") {
   Log log = open_log(make_memory_storage());
   append_numbered(log, 150);

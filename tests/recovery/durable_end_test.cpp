@@ -76,6 +76,11 @@ TEST_CASE("durable end: a manifest that may not be durable ends the log", "[reco
   fill_segments(log, 4);
   REQUIRE(log.sync());
   REQUIRE(log.tick());
+  // The first commit after opening syncs a slot that nothing points to yet.
+  if (GENERATE(false, true)) {
+    REQUIRE(log.close());
+    log = open_log(storage);
+  }
   storage->inject({.ops = {StorageOp::sync},
                    .name = "MANIFEST",
                    .error = std::make_error_code(std::errc::no_space_on_device)});

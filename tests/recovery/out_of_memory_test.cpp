@@ -9,6 +9,7 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -22,6 +23,7 @@
 #include "support/temp_dir.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/state/segment_cache.hpp"
+#include "varve/embedding.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"
@@ -286,6 +288,25 @@ TEST_CASE("out of memory: a log is destroyed without any, and nobody waits for i
   const auto begin = std::chrono::steady_clock::now();
   waiting.join();
   CHECK(std::chrono::steady_clock::now() - begin < std::chrono::seconds(20));
+}
+
+TEST_CASE("out of memory: a log is destroyed without any, and leaves its readers no thread",
+          "[recovery][out_of_memory]") {
+  const auto token = std::make_shared<int>();  // each running thread has a copy
+  set_thread_hook([weak = std::weak_ptr(token)](std::string_view) {
+    thread_local const auto held = weak.lock();
+  });
+  Options options = small_log();
+  options.background = Background::thread;
+  std::optional<Log> log = open_log(make_memory_storage(), options);
+  fill_segments(*log, 3);
+  CHECK(comes_true([&] { return token.use_count() > 1; }));
+  const Reader reader = log->reader(Offset{0});
+  Shortage shortage(0, ~std::uint64_t{0});
+  log.reset();
+  shortage.end();
+  CHECK(token.use_count() == 1);
+  set_thread_hook({});
 }
 
 TEST_CASE("out of memory: a log is destroyed without any, and leaves its readers no timer",
