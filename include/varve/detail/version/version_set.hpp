@@ -253,6 +253,8 @@ class VersionSet {
   // Cuts the files as `manifest` says, and stores it again without that request.
   Result<void> complete_cut(const VersionEdit& edit, Manifest& manifest, LogVersion& next,
                             Changes& changes) VARVE_REQUIRES(locks.manifest) {
+    // The disk ends there already, and the cut takes two more syncs.
+    core.marks.durable.store(std::min(core.marks.durable.load(), edit.end->next_offset));
     return complete([&]() -> Result<void> {
       locks.manifest.assume_held();
       VARVE_TRY(truncate_files(*core.storage, manifest,
