@@ -183,7 +183,9 @@ class FrameReader {
     frame.header = load_frame_header(bytes.data());
     if (frame.header.magic == frame_magic_sealed) return look_at_sealed(frame, bytes);
     if (frame.header.magic == frame_magic_open) return look_at_open(frame);
-    if (all_zero(bytes.first(frame_header_bytes)))
+    std::uint64_t bits = 0;  // word by word, because the writer may be storing this header
+    for (std::size_t at = 0; at < frame_header_bytes; at += 8) bits |= load_acquire(&bytes[at]);
+    if (bits == 0)
       frame.state = FrameState::blank;
     else
       frame.what = "no frame starts here";
