@@ -204,9 +204,10 @@ class VARVE_EXPORT Log {
   // restores any checkpoint. Both handlers run on the subscription's thread, and may call
   // checkpoint().
   //
-  // No record is ever skipped. The subscription ends with Errc::offset_out_of_range if records are
-  // gone and no checkpoint includes them, and with an error of `restore`. On a replica it waits
-  // for the repair of damage instead of ending, and then calls `restore` again if need be.
+  // It passes only the gaps that compaction and salvage have left. The subscription ends with
+  // Errc::offset_out_of_range if records are gone and no checkpoint includes them, and with an
+  // error of `restore`. On a replica it waits for the repair of damage instead of ending, and then
+  // calls `restore` again if need be.
   // Errors: as subscribe(); Errc::invalid_argument for SubscribeOptions::skip_lost.
   Result<Subscription> replay(Offset from, RestoreHandler restore, RecordHandler apply,
                               const SubscribeOptions& options = {}) const;

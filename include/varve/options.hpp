@@ -174,8 +174,8 @@ enum class Background : std::uint8_t {
 };
 
 #ifdef _GLIBCXX_DEBUG
-// There the containers are others. Log::open() must not link with a varve that was built otherwise:
-// it would crash.
+// libstdc++'s debug mode changes the layout of containers. The tag makes Log::open() fail to link
+// with a varve that was built without that mode, where it would crash.
 struct [[gnu::abi_tag("glibcxx_debug")]] Options;
 #endif
 
@@ -185,7 +185,7 @@ struct Options {
   bool create = true;  // make the directory, but not those above it, and the log if there is none
 
   // Size of a segment: 16 KiB to 1 GiB, a multiple of 4096. A record never spans two segments. A
-  // segment may be sealed before it is full: see docs/internals/architecture.md. Disk space is
+  // segment may be sealed before it is full: see docs/library/retention.md. Disk space is
   // freed by whole segments, so they are made smaller if this exceeds a quarter of the free space.
   // About 1 MiB of the active segment, or all of a smaller one, is kept ready on disk and in
   // memory: choose a smaller size if you have thousands of logs.

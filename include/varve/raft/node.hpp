@@ -1,4 +1,4 @@
-// varve::raft: logs that survive machines. All that a host needs of it.
+// varve::raft: logs that are replicated across machines with Raft.
 //
 //   auto node = varve::raft::Node::start({.listen = "10.0.0.1:7400", .tls = certificates}).value();
 //   varve::Options options;
@@ -57,18 +57,20 @@ struct NodeOptions {
 
   // The limits below are shared by all logs of the node. Each must be at least 1.
 
-  // Threads that write and flush logs. A log uses one at a time. If the logs are on several disks,
-  // a stalled disk delays writes to the others once it occupies all of these threads. Elections
-  // have two more, and up to 66 once votes have waited for a slow disk.
+  // Threads that write and flush logs, at most 1,024. A log uses one at a time. If the logs are on
+  // several disks, a stalled disk delays writes to the others once it occupies all of these
+  // threads. Elections have two more, and up to 66 once votes have waited for a slow disk.
   std::uint32_t write_threads = 8;
 
   // Bytes of committed entries kept in memory for followers that lag. A log keeps at most 8 MiB.
   std::uint64_t window_bytes = std::uint64_t{256} << 20;
 
   // How fast the logs are read in the background to find damage. A log is read at up to 1 MiB/s.
+  // The logs take turns, and each turn counts as 1 MiB.
   std::uint64_t scrub_bytes_per_second = std::uint64_t{8} << 20;
 
-  // Replicas on this node that may copy a log from another node at the same time.
+  // Replicas on this node that may copy a log from another node at the same time. One that stores
+  // nothing for 10 s stops counting.
   std::uint32_t catch_ups_max = 8;
 
   // Incoming connections. Each other node makes one, or two if it is a broker.
@@ -139,7 +141,7 @@ class VARVE_EXPORT Cluster {
     std::string cluster = "varve";
     std::optional<Tls> tls{};
     bool insecure = false;  // plain text, also off loopback
-    std::chrono::milliseconds timeout{5000};
+    std::chrono::milliseconds timeout{5000};  // for each node that a call contacts
   };
 
   explicit Cluster(std::string address) : Cluster(std::move(address), Options()) {}
