@@ -391,7 +391,7 @@ TEST_CASE("store: mapped bytes are populated once, more at once for whoever walk
   using Asked = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
   constexpr std::uint64_t block = PopulatedBlocks::block_bytes;
   constexpr std::uint64_t size = (4u << 20) + 100;
-  NotingMapping mapping(size);
+  NotingMapping mapping(size + 100);  // the file may grow into it
   PopulatedBlocks populated(size);
   {
     MappedSource seeking(mapping, {size}, &populated, "a");
@@ -412,6 +412,16 @@ TEST_CASE("store: mapped bytes are populated once, more at once for whoever walk
   MappedSource again(mapping, {size}, &populated, "a");
   for (std::uint64_t at = 0; at + 4096 < size; at += 4096) REQUIRE(again.at({at}, 4096));
   CHECK(!again.at({size - 50}, 50));  // a block that is not whole is never taken for granted
+}
+
+TEST_CASE("store: the partial block that ends a mapping is populated once", "[store]") {
+  constexpr std::uint64_t size = 2 * PopulatedBlocks::block_bytes + 100;
+  NotingMapping mapping(size);
+  PopulatedBlocks populated(size);
+  for (int round = 0; round < 2; ++round)
+    REQUIRE(MappedSource(mapping, {size}, &populated, "a").at({size - 50}, 50));
+  CHECK(mapping.asked.size() == 1);
+  CHECK(mapping.prefetched == 50);
 }
 
 TEST_CASE("store: a seek loads only its frames from the disk, and a scan much more", "[store]") {

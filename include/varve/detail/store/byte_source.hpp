@@ -183,7 +183,8 @@ class MappedSource final : public ByteSource {
       VARVE_TRY(
           mapping_->populate({from * block_bytes}, std::min(limit_, Position{to * block_bytes})));
       // A block that the limit cuts through will have to be looked at again when there is more.
-      populated_->set(from, std::min(to, limit_.value / block_bytes));
+      const bool may_grow = limit_.value < mapping_->size();
+      populated_->set(from, may_grow ? std::min(to, limit_.value / block_bytes) : to);
       from = populated_->find(to, blocks.last, false);
     }
     return {};
