@@ -192,6 +192,52 @@ TEST_CASE("point read: makes no storage call in a segment that it has read", "[l
   CHECK(batch.storage->calls() == calls);
 }
 
+TEST_CASE("point read: seeks within a small batch share a verified copy", "[log][read]") {
+  const LoneReplica replica;
+  OneBatch batch(30, point_options(GENERATE(false, true) ? replica.options() : small_log()));
+  const std::uint64_t position = batch.position_of(10);
+
+  SECTION("damage before the copy is reported") {
+    batch.flip(position);
+    for (int round = 0; round < 2; ++round) {
+      CHECK_FALSE(reads_at(batch.reader, 10));
+      CHECK(fails_with(batch.reader.status(), Errc::corrupt));
+    }
+    batch.flip(position);
+    CHECK(reads_at(batch.reader, 10));
+  }
+  SECTION("later damage does not reach the records") {
+    REQUIRE(reads_at(batch.reader, 29));
+    batch.flip(position);
+    for (std::uint64_t offset = 30; offset-- > 0;) CHECK(reads_at(batch.reader, offset));
+  }
+}
+
+TEST_CASE("point read: newest first through small frames", "[log][read]") {
+  Log log = open_log(make_memory_storage());
+  while (log.segments().size() < 3) append_point_batch(log, 7);
+  Reader reader = log.reader({0});
+  for (std::uint64_t offset = log.end_offset().value - 1; offset-- > 0;) {
+    REQUIRE(reads_at(reader, offset));
+    if (offset % 3 == 0) REQUIRE(reads_next(reader, offset + 1));
+  }
+
+  SECTION("deleted records are not returned") {
+    REQUIRE(log.truncate_prefix({3}));
+    CHECK_FALSE(reads_at(reader, 2));
+    CHECK(reads_at(reader, 3));
+  }
+  SECTION("replaced records are not returned") {
+    REQUIRE(log.truncate_suffix({1}));
+    REQUIRE(log.append(std::vector<Record>(100, {.value = bytes("other")})));
+    for (std::uint64_t offset = 5; offset > 0; --offset) {
+      reader.seek({offset});
+      REQUIRE(reader.advance());
+      CHECK(text(*reader.record().value) == "other");
+    }
+  }
+}
+
 struct CountingCodec final : RunCodec {
   Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
     ++decompressed;

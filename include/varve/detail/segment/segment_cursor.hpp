@@ -32,6 +32,7 @@ class SegmentCursor {
   // file does not shrink, so its size is remembered for that version.
   Result<void> open(Segment&& segment, std::uint64_t version) {
     version_.reset();
+    sought_ = {};
     segment_ = std::move(segment);
     segment_.attach(source_);
     end_ = segment_.end();
@@ -76,16 +77,11 @@ class SegmentCursor {
 
   // Positions the cursor at a frame at or before the next offset.
   void seek() {
-    const auto [entry, after] = segment_.index().around(Offset{frame_.next});
-    if (entry && entry->position >= segment_header_bytes && entry->position < end_.value &&
-        entry->position % frame_alignment == 0) {
-      go_to({entry->position}, entry->offset);
+    if (frame_.next >= sought_.base_offset && frame_.next < sought_.end_offset) {
+      go_to(sought_.position, sought_.base_offset);
       from_index_ = true;
-      if (after && segment_.is_growing())
-        source_.expect(position_, {after->position}, *segment_.file()->sought);
-      if (after) prefetch_between(*entry, *after);
     } else {
-      go_to_start();
+      go_by_index();
     }
     positioned_ = true;
     frame_.leave();
@@ -185,6 +181,17 @@ class SegmentCursor {
     from_index_ = false;
   }
   void go_to_start() noexcept { go_to({segment_header_bytes}, segment_.meta().base_offset); }
+  void go_by_index() {
+    const auto [entry, after] = segment_.index().around(Offset{frame_.next});
+    if (!entry || entry->position < segment_header_bytes || entry->position >= end_.value ||
+        entry->position % frame_alignment != 0)
+      return go_to_start();
+    go_to({entry->position}, entry->offset);
+    from_index_ = true;
+    if (after && segment_.is_growing())
+      source_.expect(position_, {after->position}, *segment_.file()->sought);
+    if (after) prefetch_between(*entry, *after);
+  }
   void go_past(const Frame& frame) noexcept { go_to(frame.end(), frame.end_offset()); }
   void rewind_frame() noexcept {
     frame_.leave();
@@ -279,7 +286,11 @@ class SegmentCursor {
     }
     // A reader that continues is scanning, for which whole frames are faster.
     const std::uint32_t wanted = std::exchange(slice_records_, 0);
-    if (frame_.has_unpacked(*frame)) {
+    // Seeks that stay in one small frame, as when reading newest first, share a verified copy.
+    const bool stays = sought_.position == position_ && frame->count > 1 &&
+                       frame->body.size() < BlockSums::body_bytes_min;
+    sought_ = {position_, expected_, frame->end_offset()};
+    if (frame_.has_unpacked(*frame) || (stays && frame_.copy_body_once(*frame))) {
       frame->state = FrameState::sealed;
       return enter_complete(*frame, std::nullopt);
     }
@@ -427,6 +438,13 @@ class SegmentCursor {
   std::uint32_t slice_records_ = 1;  // how many records of a large frame to verify next; 0: all
   Position position_{};              // of the next frame
   std::uint64_t expected_ = 0;       // its base offset
+
+  // The frame at which the last seek ended. Like an entry of the index, it is only a hint.
+  struct {
+    Position position{};
+    std::uint64_t base_offset = 0;
+    std::uint64_t end_offset = 0;
+  } sought_;
 
   Segment segment_;
   Position end_{};

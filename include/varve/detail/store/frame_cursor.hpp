@@ -96,11 +96,24 @@ class FrameCursor : public RecordCursor {
     return true;
   }
 
-  // Points `frame` at a copy of its body. Returns false if the body was overwritten meanwhile.
+  // Points `frame`, whose header is valid, at a verified copy of its body. Returns false if the body
+  // is damaged, or was overwritten meanwhile.
   bool copy_body(Frame& frame) {
-    buffers().copied.assign(frame.body.begin(), frame.body.end());
+    Buffers& own = buffers();
+    own.copied_header.reset();
+    own.copied.assign(frame.body.begin(), frame.body.end());
+    if (frame.state == FrameState::open || checksum(own.copied) != frame.header.body_check)
+      return false;
+    own.copied_header = frame.header;
+    frame.body = own.copied;
+    return true;
+  }
+
+  // The same, but uses the last copy again if it is of a frame with this header.
+  bool copy_body_once(Frame& frame) {
+    if (buffers().copied_header != frame.header) return copy_body(frame);
     frame.body = buffers_->copied;
-    return frame.state == FrameState::sealed && checksum(frame.body) == frame.header.body_check;
+    return true;
   }
 
   void leave() noexcept { entered_ = false; }
@@ -198,6 +211,7 @@ class FrameCursor : public RecordCursor {
   // Keeps the buffer that encoded() may point into until the cursor is destroyed.
   void keep_encoded() {
     if (!buffers_) return;
+    buffers_->copied_header.reset();
     for (std::vector<std::byte>* buffer : {&buffers_->decrypted, &buffers_->copied})
       if (!buffer->empty()) buffers_->kept.emplace_back().swap(*buffer);
   }
@@ -208,6 +222,7 @@ class FrameCursor : public RecordCursor {
     std::optional<BatchView> batch;      // the last compressed frame, as it is stored
     std::optional<NativeBody> unpacked;  // its records, if they are in the buffers below
     FrameHeader unpacked_header;
+    std::optional<FrameHeader> copied_header;  // of the verified body in `copied`
     std::vector<std::byte> decompressed, decrypted, copied;
     std::vector<std::vector<std::byte>> kept;
   };
