@@ -121,10 +121,9 @@ bool LocalPosition::passes_segment(Offset offset) const {
 // Returns nullopt if Log::pin, or another program, has changed or deleted the file.
 Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() {
   std::optional<ReaderFile> file = std::exchange(kept_file_, std::nullopt);
-  if (!file || !file->is_named()) {
-    VARVE_TRY_ASSIGN(file,
-                     ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
-  }
+  if (file && file->is_named() && file->is_unchanged()) return file;
+  VARVE_TRY_ASSIGN(file,
+                   ReaderFile::open(*core_->storage, file_name_, core_->log, OpenMode::write));
   if (!file) return file;
   const auto found = file->read();
   if (!found || *found != slots_) file.reset();
@@ -132,7 +131,7 @@ Result<std::optional<ReaderFile>> LocalPosition::open_unchanged() {
 }
 
 // Makes the last commit durable in both slots. One of them has it already.
-Result<void> LocalPosition::write_both(const ReaderFile& file) {
+Result<void> LocalPosition::write_both(ReaderFile& file) {
   const std::size_t other = slots_[0] == latest_ ? 1 : 0;
   if (other == durable_slot_) VARVE_TRY(file.sync());
   VARVE_TRY(file.write(other, latest_));
@@ -192,7 +191,7 @@ void LocalPosition::close() noexcept {
   closed_ = true;
   (void)guarded([&] {
     if (slots_[0] == slots_[1] || core_->failure.happened()) return;
-    const auto file = open_unchanged();
+    auto file = open_unchanged();
     if (file.has_value() && *file && write_both(**file)) core_->position_moved(latest_.pin.offset);
   });
   kept_file_.reset();

@@ -41,7 +41,7 @@ class LocalPosition final : public ReaderPosition {
   Result<bool> try_advance(Offset offset, Epoch epoch, Ack ack);
   Result<void> rewrite(Offset offset, Epoch epoch);
   Result<std::optional<ReaderFile>> open_unchanged();
-  Result<void> write_both(const ReaderFile& file);
+  Result<void> write_both(ReaderFile& file);
   bool can_advance(Offset offset, Epoch epoch, Timestamp now) const;
   bool passes_segment(Offset offset) const;
   void note_stored(const ReaderPin& stored, std::size_t slot);

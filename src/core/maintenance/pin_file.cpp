@@ -357,7 +357,7 @@ Result<ReaderSlots> ReaderFile::decode(Bytes content) const {
   return slots;
 }
 
-Result<ReaderSlots> ReaderFile::read() const {
+Result<ReaderSlots> ReaderFile::read() {
   std::array<std::byte, 2 * reader_slot_bytes> content;
   // One read can overlap the writes of both copies, so damage counts only if it persists.
   for (int attempt = 1; attempt <= attempts_beside_writer; ++attempt) {
@@ -367,21 +367,36 @@ Result<ReaderSlots> ReaderFile::read() const {
         if (position < size && content[position] == retired_mark[0])
           content[position] = std::byte{'V'};
     VARVE_TRY_ASSIGN(ReaderSlots slots, decode(Bytes(content).first(size)));
-    if (slots[0] || slots[1]) return slots;
+    if (!slots[0] && !slots[1]) continue;
+    known_.assign(content.data(), content.data() + size);
+    return slots;
   }
   return damaged_pins("both copies of a reader's pin are damaged", name_);
 }
 
-Result<void> ReaderFile::write(std::size_t slot, const ReaderPin& stored) const {
-  return file_->write_at({slot * reader_slot_bytes}, encode_reader_pin(stored, log_));
+bool ReaderFile::is_unchanged() const {
+  std::array<std::byte, 2 * reader_slot_bytes> content;
+  const auto size = file_->read_at({0}, content);
+  return size && !known_.empty() && text(Bytes(content).first(*size)) == text(known_);
 }
 
-Result<void> ReaderFile::retire(std::size_t slot) const {
-  return file_->write_at({slot * reader_slot_bytes}, retired_mark);
+Result<void> ReaderFile::overwrite(std::size_t slot, Bytes start) {
+  const std::size_t position = slot * reader_slot_bytes;
+  if (position + start.size() <= known_.size())
+    put_bytes(known_.data() + position, start);
+  else
+    known_.clear();
+  return file_->write_at({position}, start);
 }
+
+Result<void> ReaderFile::write(std::size_t slot, const ReaderPin& stored) {
+  return overwrite(slot, encode_reader_pin(stored, log_));
+}
+
+Result<void> ReaderFile::retire(std::size_t slot) { return overwrite(slot, retired_mark); }
 
 Result<ReaderSlots> read_reader_pin(StorageBackend& storage, const std::string& file, LogId log) {
-  VARVE_TRY_ASSIGN(const auto opened, ReaderFile::open(storage, file, log, OpenMode::read));
+  VARVE_TRY_ASSIGN(auto opened, ReaderFile::open(storage, file, log, OpenMode::read));
   return opened ? opened->read() : ReaderSlots();
 }
 

@@ -82,15 +82,18 @@ class ReaderFile {
 
   // Returns the valid copies, of which there is at least one. A retired copy counts only if there
   // is no other. Errors: as PinFile::recover().
-  Result<ReaderSlots> read() const;
+  Result<ReaderSlots> read();
+
+  // Whether the file is as read() found it, apart from the writes through this object since then.
+  bool is_unchanged() const;
 
   // False if the file was deleted or replaced since it was opened.
   bool is_named() const { return file_->is_named(name_); }
   // Whether is_named() can tell. A storage that does not implement it affirms any name.
   bool knows_its_name() const { return !file_->is_named(readers_name); }
 
-  Result<void> write(std::size_t slot, const ReaderPin& stored) const;
-  Result<void> retire(std::size_t slot) const;
+  Result<void> write(std::size_t slot, const ReaderPin& stored);
+  Result<void> retire(std::size_t slot);
   Result<void> sync() const { return file_->sync(); }
 
  private:
@@ -98,10 +101,12 @@ class ReaderFile {
       : file_(std::move(file)), name_(name), log_(log) {}
 
   Result<ReaderSlots> decode(Bytes content) const;
+  Result<void> overwrite(std::size_t slot, Bytes start);
 
   std::unique_ptr<StorageFile> file_;
   std::string_view name_;
   LogId log_;
+  std::vector<std::byte> known_{};  // the content for is_unchanged(); empty if it is unknown
 };
 
 std::string reader_pin_file(std::string_view pin_name);

@@ -136,7 +136,7 @@ Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name) 
 Result<std::optional<SettledPin>> settle_reader_pin(StorageBackend& storage, std::string_view name,
                                                     LogId log) {
   const std::string file_name = reader_pin_file(name);
-  VARVE_TRY_ASSIGN(const auto file, ReaderFile::open(storage, file_name, log, OpenMode::write));
+  VARVE_TRY_ASSIGN(auto file, ReaderFile::open(storage, file_name, log, OpenMode::write));
   if (!file) return std::optional<SettledPin>();
   VARVE_TRY_ASSIGN(const ReaderSlots slots, file->read());
   if (slots[0] == slots[1]) return std::optional(SettledPin{*slots[0], 0});
