@@ -238,6 +238,18 @@ int file_type(int fd) noexcept {
   return ::fstat(fd, &status) == 0 ? static_cast<int>(status.st_mode & S_IFMT) : -1;
 }
 
+bool is_name_of([[maybe_unused]] const struct stat& file, [[maybe_unused]] int directory,
+                [[maybe_unused]] const char* name) noexcept {
+#ifdef STATX_INO
+  struct statx named {};
+  return ::statx(directory, name, AT_SYMLINK_NOFOLLOW, STATX_INO, &named) == 0 &&
+         (named.stx_mask & STATX_INO) != 0 && named.stx_ino == file.st_ino &&
+         makedev(named.stx_dev_major, named.stx_dev_minor) == file.st_dev;
+#else
+  return false;
+#endif
+}
+
 // After `cp`, a file on XFS shares its blocks with the copy, and needs new ones to overwrite them.
 int allocate(int fd, off_t size) noexcept {
   constexpr int unshare_range = 0x40;  // FALLOC_FL_UNSHARE_RANGE

@@ -86,6 +86,10 @@ int detach_pages(int fd, off_t size) noexcept;
 // after which Linux would store a new time with the next write, and its sync would take longer.
 int file_type(int fd) noexcept;
 
+// Whether `name` in the directory is known to have the device and inode of `file`. It does not ask
+// for the times either. False may also mean that the system cannot tell in this way.
+bool is_name_of(const struct stat& file, int directory, const char* name) noexcept;
+
 // Hints, which may do nothing. For drop_cache(), a size of zero means the rest of the file.
 int write_back(int fd, off_t begin, off_t size) noexcept;
 int drop_cache(int fd, off_t begin, off_t size) noexcept;

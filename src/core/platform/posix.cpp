@@ -159,6 +159,12 @@ int file_type(int fd) noexcept {
   return ::fstat(fd, &status) == 0 ? static_cast<int>(status.st_mode & S_IFMT) : -1;
 }
 
+bool is_name_of(const struct stat& file, int directory, const char* name) noexcept {
+  struct stat named {};
+  return ::fstatat(directory, name, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+         named.st_ino == file.st_ino && named.st_dev == file.st_dev;
+}
+
 int allocate(int /*fd*/, off_t /*size*/) noexcept { return fail_with(ENOSYS); }
 
 int punch_hole(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept {

@@ -71,8 +71,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
     std::call_once(identified_, [this] {
       if (const auto status = status_of(fd_, path_)) identity_ = *status;
     });
-    const auto named = status_at(*directory_, own);
-    if (fd_ && named && identity_ && same_file(*identity_, *named)) return true;
+    if (fd_ && identity_ && platform::is_name_of(*identity_, directory_->fd.get(), own.c_str()))
+      return true;
     return detail::is_named(*directory_, fd_, own);
   }
 
