@@ -8,6 +8,7 @@
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/varve.hpp"
@@ -126,6 +127,7 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   for (const char* name : {"a", "journal"})
     machine.disks[name] = std::make_shared<FaultyStorage>(make_memory_storage());
   REQUIRE(append_text(machine.join("a"), "one", {}));
+  const detail::Manifest leased = detail::load_manifest(*machine.disk("a")).value().value();
   // Kills the process while it closes the log, before the sync of its last manifest.
   std::map<std::string, Disk> killed;
   machine.disk("a")->on_call([&](StorageOp op, std::string_view file) {
@@ -137,6 +139,7 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   machine.disk("a")->on_call({});
   machine.journal.reset();
   REQUIRE(!has_lease(*killed.at("a")));
+  if (GENERATE(false, true)) rename_manifest_over(*killed.at("a"), leased);
 
   machine.disks = killed;
   if (GENERATE(false, true)) {
