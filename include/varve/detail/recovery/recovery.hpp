@@ -270,11 +270,13 @@ inline Manifest settle(Survey& found, std::vector<const TailSegment*>& sealed, s
   return manifest;
 }
 
-// After a tail segment's frames and torn bytes. Only zeros follow, or the old bytes of a reused file.
+// After a tail segment's frames and torn bytes; only zeros follow. In a reused file it is after the
+// frames, because a torn one may hold old bytes.
 inline Position used_end(const TailSegment& segment) noexcept {
   const std::uint64_t end =
       std::max<std::uint64_t>(segment.meta.end_position, segment.scan.end.position.value);
-  return {std::min(end + segment.scan.bytes_after, segment.file_size)};
+  const std::uint64_t torn = segment.file->header.is_reused() ? 0 : segment.scan.bytes_after;
+  return {std::min(end + torn, segment.file_size)};
 }
 
 // Writes the disk's bytes before `end` again, because after a failed sync the cache has others.
