@@ -280,8 +280,9 @@ class VARVE_EXPORT Log {
   // Errc::offset_out_of_range; a read-only Log notices within about 20 ms.
   //
   // Overwrites nothing, so existing snapshots and RecordViews stay intact, and copies at most 1 MiB
-  // and one batch; see Options::reuse_segments. Appends wait meanwhile. Waits for a running snapshot
-  // or compaction pass.
+  // and one batch; see Options::reuse_segments. If it goes to or below the last truncation within a
+  // minute, it may first copy the segment that this one shortened. Appends wait meanwhile. Waits for
+  // a running snapshot or compaction pass.
   //
   // Errors that leave the log unchanged: Errc::offset_out_of_range outside [start_offset(),
   // end_offset()], Errc::invalid_argument (the log is replicated, or is compacted or has a

@@ -312,9 +312,10 @@ class Run {
     expected_.make_durable(expected_.end);
     Options alone = options();
     alone.journal = nullptr;
-    const Log backup = open_log(copy, alone);
-    expected_.require_equal(backup);
-    REQUIRE(expected_.removed(backup.start_offset()).audit_erased(*copy) == "");
+    // First, because a writer may go on with a trim that a pin has delayed.
+    const Offset start = open_log(copy, read_only(alone)).start_offset();
+    REQUIRE(expected_.removed(start).audit_erased(*copy) == "");
+    expected_.require_equal(open_log(copy, alone));
   }
 
   void read() {

@@ -4,8 +4,10 @@
 #include <string>
 
 #include "support/log_files.hpp"
+#include "support/temp_dir.hpp"
 #include "trio.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/file_storage.hpp"
 #include "varve/shared_reader.hpp"
 
 namespace varve::test::replicated_queue {
@@ -18,7 +20,9 @@ using raft::recover_alone;
 const std::string job(3000, 'x');
 
 struct Queue {
-  explicit Queue(bool forwarding, std::uint64_t bytes_max = 0) : forwards(forwarding) {
+  // Without a folder the logs are in memory.
+  explicit Queue(bool forwarding, std::uint64_t bytes_max = 0, const TempDir* folder = nullptr)
+      : forwards(forwarding) {
     options.segment_bytes = 16u << 10;
     options.log_bytes_max = bytes_max;
     options.delete_consumed = true;
@@ -27,7 +31,9 @@ struct Queue {
       founders.push_back(member.address);
     }
     for (std::size_t i = 0; i < members.size(); ++i) {
-      disks[i] = std::make_shared<FaultyStorage>(make_memory_storage());
+      disks[i] = std::make_shared<FaultyStorage>(
+          folder != nullptr ? open_file_storage(folder->path() / std::to_string(i)).value()
+                            : make_memory_storage());
       // Deleting a segment is what frees space.
       disks[i]->on_call([disk = disks[i].get()](StorageOp op, std::string_view name) {
         if (op == StorageOp::remove && name.ends_with(".log")) disk->clear_faults();
@@ -147,7 +153,9 @@ TEST_CASE("queue: a pool's position is its first unfinished job", "[raft][reader
 }
 
 TEST_CASE("queue: a pool waits for the repair of damaged jobs", "[raft][readers]") {
-  Queue queue(true);
+  // The repair overwrites what a worker is verifying, so the two must not share its memory.
+  const TempDir folder;
+  Queue queue(true, 0, &folder);
   const std::size_t follower = (queue.leader() + 1) % 3;
   Log& log = queue.log(follower);
   SharedReader jobs(log.open_reader("w").value());
@@ -155,7 +163,7 @@ TEST_CASE("queue: a pool waits for the repair of damaged jobs", "[raft][readers]
   REQUIRE(comes_true([&] { return log.high_watermark() == Offset{30}; }));
   const std::string name = log.segments().front().file;
   StorageBackend& disk = *queue.disks.at(follower);
-  const Position body = record_frames_of(copy_files(disk).at(name)).at(0).position + 60;
+  const Position body = record_frames_of(copy_of_file(disk, name)).at(0).position + 60;
   REQUIRE(disk.open(name, OpenMode::write).value()->write_at(body, bytes("damage")));
 
   for (Offset next{}; next < Offset{30};) {

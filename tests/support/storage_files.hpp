@@ -13,16 +13,18 @@ namespace varve::test {
 // The files of a folder: name and bytes.
 using Files = std::map<std::string, std::vector<std::byte>>;
 
+inline std::vector<std::byte> copy_of_file(StorageBackend& storage, std::string_view name) {
+  const auto file = storage.open(name, OpenMode::read).value();
+  std::vector<std::byte> content(static_cast<std::size_t>(file->size().value()));
+  content.resize(file->read_at({0}, content).value());
+  return content;
+}
+
 inline Files copy_files(StorageBackend& storage) {
   Files files;
   const std::vector<FileEntry> entries = storage.list().value();
-  for (const FileEntry& entry : entries) {
-    if (entry.kind != FileKind::file) continue;
-    const auto file = storage.open(entry.name, OpenMode::read).value();
-    std::vector<std::byte>& to = files[entry.name];
-    to.resize(static_cast<std::size_t>(file->size().value()));
-    to.resize(file->read_at({0}, to).value());
-  }
+  for (const FileEntry& entry : entries)
+    if (entry.kind == FileKind::file) files[entry.name] = copy_of_file(storage, entry.name);
   return files;
 }
 

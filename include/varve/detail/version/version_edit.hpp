@@ -15,7 +15,7 @@ namespace varve::inline v0::detail {
 
 // Changes no record's fate, so it may run beside other changes. What is unset stays as it is.
 struct FactsEdit {
-  // Only closing sets it. Recovery takes such a manifest for durable, and a new one may not be.
+  // Only closing sets it, so any later commit removes the mark.
   bool clean = false;
   std::optional<bool> encrypted{};
   std::optional<bool> replicated{};
