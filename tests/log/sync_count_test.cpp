@@ -147,6 +147,7 @@ TEST_CASE("thread count: without threads, timers are refused and nothing waits",
   CHECK(fails_with(Log::open(storage, timed), no_thread));
   Log log = open_log(storage, {});
   CHECK(fails_with(log.set_retention({.bytes = 1U << 30U}), no_thread));
+  CHECK(fails_with(log.append_async({.value = bytes("x")}, {}, {}), no_thread));
   for (int i = 0; i < 4; ++i) REQUIRE(append_text(log, std::string(700'000, 'x'), {Ack::disk}));
   REQUIRE(log.truncate_suffix({3}));
   const SegmentInfo shortened = log.segments().front();

@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "varve/detail/base/try.hpp"
+
 namespace varve::inline v0::detail {
 
 AsyncAppends::AsyncAppends(LogImpl& log)
@@ -13,8 +15,14 @@ AsyncAppends::AsyncAppends(LogImpl& log)
           core_, log.appender->flusher(), log.queued,
           [this](Request& one, std::span<const Record> records) { write_request(one, records); }) {
   // A task of its own, so that acknowledgements do not wait for retention or for a manifest update.
-  // It shares the thread of Work::maintain, without which the log does not open.
-  (void)core_.tasks.start(Work::complete, [this](Deadline& next) { next = take_turn(); });
+  core_.tasks.add(Work::complete, [this](Deadline& next) { next = take_turn(); });
+}
+
+Result<void> AsyncAppends::start() {
+  if (is_started_.load()) return {};
+  VARVE_TRY(core_.tasks.start(Work::complete));
+  is_started_.store(true);
+  return {};
 }
 
 void AsyncAppends::write() noexcept {

@@ -2,6 +2,7 @@
 // a background task.
 #pragma once
 
+#include <atomic>
 #include <span>
 
 #include "log/log_impl.hpp"
@@ -17,6 +18,9 @@ class AsyncAppends final : public AppendQueue {
   static constexpr Slot slot = Slot::async;
 
   explicit AsyncAppends(LogImpl& log);
+
+  // Gives the task its thread. Without that, an accepted request would never complete.
+  Result<void> start();
 
   CompletionQueue& queue() noexcept { return queue_; }
 
@@ -35,6 +39,7 @@ class AsyncAppends final : public AppendQueue {
   LogImpl& log_;
   LogCore& core_;
   const bool shares_syncs_;
+  std::atomic<bool> is_started_{false};
   CompletionQueue queue_;
 };
 

@@ -23,6 +23,7 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
   const std::lock_guard submitting(log.control);
   VARVE_TRY(log.check_open());
   VARVE_TRY_ASSIGN(AsyncAppends* const async, log.features.attach<AsyncAppends>(log));
+  if (!request.empty()) VARVE_TRY(async->start());
   OffsetRange offsets{expected_end, expected_end};
   // Also after an exception, the batches that were appended must get their sync.
   Result<void> appended = Error(std::make_error_code(std::errc::not_enough_memory));
@@ -51,6 +52,7 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
   Impl& log = *impl_;
   VARVE_TRY(log.check_writable());
   VARVE_TRY_ASSIGN(AsyncAppends* const async, log.features.attach<AsyncAppends>(log));
+  VARVE_TRY(async->start());
   // Otherwise this thread may be the one that has to make room: logs share their threads.
   const bool waits = options.room_timeout.count() > 0 && thread_role() == ThreadRole::application &&
                      log.core->options.background == Background::thread && !log.in_callback();
@@ -121,6 +123,7 @@ Result<void> sync_async(Log& log, SyncHandler done) {
   const std::lock_guard submitting(impl.control);
   VARVE_TRY(impl.appender->check_open());
   VARVE_TRY_ASSIGN(AsyncAppends* const async, impl.features.attach<AsyncAppends>(impl));
+  VARVE_TRY(async->start());
   return async->queue().add_sync({impl.core->marks.end.load()}, request);
 }
 

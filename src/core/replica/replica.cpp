@@ -55,6 +55,7 @@ Result<void> Replica::open_state() {
 Result<ReplicaLog*> Replica::open() {
   core_.replicated = true;
   VARVE_TRY_ASSIGN(async_, log_.features.attach<AsyncAppends>(log_));
+  VARVE_TRY(async_->start());
   VARVE_TRY_ASSIGN(Cleaner* const cleaner, log_.features.attach<Cleaner>(log_));
   core_.replica_positions = writer_.emplace(log_, *cleaner, state_).positions();
   return &*writer_;
