@@ -293,8 +293,10 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
   SegmentPrefix prefix;
   if (may_shorten) prefix.shortened = shorten(from, end_offset, core.options);
   const Rewritten* const known = prefix.shortened ? &*prefix.shortened : nullptr;
-  // A large file that keeps little is dropped instead, so that it is freed in steps.
-  if (auto exact = known != nullptr || !may_shorten
+  // A large file that keeps little is dropped instead, so that it is freed in steps. And without a
+  // manifest, salvage would replay a journal's removed frames into a file with the same id.
+  const bool is_journaled = core.current.facts()->journal.lease != 0;
+  if (auto exact = !is_journaled && (known != nullptr || !may_shorten)
                        ? shorten_exactly(from, known, end_offset, core.options)
                        : std::nullopt) {
     prefix = {.shortened = std::move(exact), .has_new_file = !may_shorten};

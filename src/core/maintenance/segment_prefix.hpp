@@ -15,7 +15,8 @@
 namespace varve::inline v0::detail {
 
 // The last frame that keeps records is copied, and those before it stay where they are. A short
-// prefix is copied entirely. If a frame ends at the new end, the segment is only shortened.
+// prefix is copied entirely. If a frame ends at the new end and the log has no journal's lease, the
+// segment is only shortened.
 struct SegmentPrefix {
   std::optional<Rewritten> shortened{};  // the same segment and file with an earlier end
   std::optional<Rewritten> copy{};       // a compacted segment after it
