@@ -32,7 +32,7 @@ struct Queue {
     }
     for (std::size_t i = 0; i < members.size(); ++i) {
       disks[i] = std::make_shared<FaultyStorage>(
-          folder != nullptr ? open_file_storage(folder->path() / std::to_string(i)).value()
+          folder != nullptr ? open_file_storage(folder->path() / std::to_string(i), true).value()
                             : make_memory_storage());
       // Deleting a segment is what frees space.
       disks[i]->on_call([disk = disks[i].get()](StorageOp op, std::string_view name) {
