@@ -14,7 +14,8 @@ using ThreadHook = std::function<void(std::string_view name)>;
 
 // Each thread that varve or a module starts from now on calls `hook` before its work, for example
 // to set its own cores and priority. Call this before opening the first log: running threads are
-// not affected. An empty hook removes the previous one. Thread-safe.
+// not affected. Leave it installed, because a log may start its threads long after opening. An
+// empty hook removes the previous one. Thread-safe.
 //
 // The hook may run on several threads at once. It must not call varve, or wait for a thread that
 // does. Its exceptions are ignored. It is never destroyed, not even after it has been replaced.

@@ -113,7 +113,8 @@ class VARVE_EXPORT Log {
   //
   // Errors, after which nothing is appended and `done` is not called: EAGAIN (more than
   // Options::async_bytes_max would be in flight; see AppendOptions::room_timeout and watch_room()),
-  // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only.
+  // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only, or
+  // the system's if no thread starts.
   Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
                             SubmitHandler done);
@@ -129,8 +130,8 @@ class VARVE_EXPORT Log {
   //
   // If submit fails, `done` is not called. Errors: EAGAIN (the log ends elsewhere),
   // Errc::invalid_argument (a batch is malformed, or its codec is not among Options::codecs),
-  // Errc::batch_too_large: nothing was appended. After the other errors of append(), the first few
-  // batches may have been appended: see end_offset().
+  // Errc::batch_too_large, or the system's if no thread starts: nothing was appended. After the
+  // other errors of append(), the first few batches may have been appended: see end_offset().
   //
   // A replicated log treats every `ack` as Ack::quorum, and its batches are readable once they are
   // committed. EAGAIN and Errc::not_leader go to `done`; Replicator::submit has the details. A
@@ -279,10 +280,11 @@ class VARVE_EXPORT Log {
   // above `new_end` move to it. A Reader or Subscription that is already past `new_end` fails with
   // Errc::offset_out_of_range; a read-only Log notices within about 20 ms.
   //
-  // Overwrites nothing, so existing snapshots and RecordViews stay intact, and copies at most 1 MiB
-  // and one batch; see Options::reuse_segments. If it goes to or below the last truncation within a
-  // minute, it may first copy the segment that this one shortened. Appends wait meanwhile. Waits for
-  // a running snapshot or compaction pass.
+  // Overwrites nothing, so existing snapshots and RecordViews stay intact. Appends wait while it
+  // copies at most 1 MiB and one batch; see Options::reuse_segments. If an earlier call has left
+  // removed records in a segment that ends at or after `new_end`, it first copies that segment
+  // without them. The log may then end in an empty segment, as after roll(). Waits for a running
+  // snapshot or compaction pass.
   //
   // Errors that leave the log unchanged: Errc::offset_out_of_range outside [start_offset(),
   // end_offset()], Errc::invalid_argument (the log is replicated, or is compacted or has a
@@ -299,7 +301,7 @@ class VARVE_EXPORT Log {
 
   // Replace Options::retention and Options::compaction until the log is closed. A compaction pass
   // that is running finishes with the old settings. Errors: Errc::invalid_argument (as for open),
-  // Errc::closed, Errc::read_only.
+  // Errc::closed, Errc::read_only, or the system's if no thread starts.
   Result<void> set_retention(const Retention& retention);
   Result<void> set_compaction(std::optional<Compaction> compaction);
 

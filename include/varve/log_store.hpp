@@ -23,7 +23,7 @@ using SyncHandler = std::function<void(const Result<void>&)>;
 //
 // Errors, after which `done` is not called: EAGAIN (the waiting calls of this function have reached
 // Options::async_bytes_max; see Log::watch_room), Errc::invalid_argument (the log is replicated),
-// Errc::failed, Errc::closed, Errc::read_only.
+// Errc::failed, Errc::closed, Errc::read_only, or the system's if no thread starts.
 VARVE_EXPORT Result<void> sync_async(Log& log, SyncHandler done);
 
 // Durably removes all records, pinned ones too. The next append gets `offset` and a higher epoch.

@@ -35,8 +35,9 @@ class FileWatch {
   }
 
   // Checks the lock, the manifest and the `active` segment (null: none), unless that was done
-  // recently. At first, and after a pause or expire(), also checks the sealed segments. Returns Errc::failed after
-  // failing the log, or Errc::no_space if storing into the active segment is not safe at present.
+  // recently. At first, and after a pause or expire(), also checks the sealed segments. Returns
+  // Errc::failed after failing the log, or Errc::no_space if storing into the active segment is not
+  // safe at present.
   Result<void> check(const SegmentFile* active);
 
   // Returns true once after a check() that left work for check_sealed().

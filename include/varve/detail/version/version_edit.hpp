@@ -15,7 +15,8 @@ namespace varve::inline v0::detail {
 
 // Changes no record's fate, so it may run beside other changes. What is unset stays as it is.
 struct FactsEdit {
-  // Only closing sets it, so any later commit removes the mark.
+  // The log ends where the manifest says, so opening scans nothing. Only closing makes that true;
+  // an edit before the first append may keep it.
   bool clean = false;
   std::optional<bool> encrypted{};
   std::optional<bool> replicated{};
