@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""Measures searches and time ranges against `varve serve`. It needs only the command.
-
-scripts/bench.py runs it like the compiled benchmarks, and reads the same JSON.
-"""
+"""Measures searches and time ranges against `varve serve`. It needs only the command."""
 
 import contextlib
 import http.client
@@ -14,19 +11,17 @@ import socket
 import statistics
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-QUICK = "VARVE_BENCH_QUICK" in os.environ
+from support import script
+from support.script import QUICK, Metrics
+
 BATCHES = 2048 if QUICK else 8192
 BATCH_RECORDS = 100  # of about 200 bytes
 NEEDLE: dict[str, Any] = {"text": '"status":"refunded"'}
-
-Metrics = dict[str, float]
 
 
 def require(fine: bool, what: str) -> None:
@@ -100,7 +95,7 @@ class Client:
 
 @contextlib.contextmanager
 def broker() -> Iterator[Client]:
-    with tempfile.TemporaryDirectory(prefix="sample-", dir=os.environ["VARVE_BENCH_DIR"]) as root:
+    with script.folder() as root:
         command = [os.environ["VARVE_BENCH_COMMAND"], "serve", f"{root}/data", "--log-format=json"]
         command += [f"--{name}=127.0.0.1:0" for name in ("kafka", "http", "json-tcp")]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("VARVE_")}
@@ -205,13 +200,12 @@ def time_range(client: Client, history: str) -> Metrics:
     }
 
 
-def main() -> None:
-    work, variant = sys.argv[1].split("/")[1:3]  # --benchmark_filter=^search/WORK/VARIANT/...
+def measure(work: str, variant: str) -> Metrics:
     works: dict[str, Callable[[Client, str], Metrics]]
     works = {"rate": rate, "latency": latency, "range": time_range}
     with broker() as client:
-        print(json.dumps({"benchmarks": [works[work](client, variant)]}))
+        return works[work](client, variant)
 
 
 if __name__ == "__main__":
-    main()
+    script.main(measure)

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from benchlib import brokers, manual, report, targets
-from benchlib.sampler import Sampler, measure
+from benchlib.sampler import Sampler, measure, script_of
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "build/bench/bench"
@@ -88,13 +88,14 @@ def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
 
 
 def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
-    """Returns the CMake targets to build, and which of `kafka`, `minio` and `wal_peers`."""
+    """Returns the CMake targets to build, and the other words that `bench` in ./dev knows."""
     contenders = [one for name in works for one in suite.works[name].contenders]
-    needed = set(map(suite.program, contenders))
-    with_command = {"broker_bench", "cluster_bench", "load_bench", "search_bench", "traffic_bench",
-                    "upkeep_bench"}
-    if not has_varve and needed & with_command:
+    needed = {program for program in map(suite.program, contenders) if not script_of(program)}
+    needed.update(one for name in works for one in suite.works[name].needs)
+    if needed & {"broker_bench", "cluster_bench", "load_bench", "traffic_bench", "upkeep_bench"}:
         needed.add("varve_cli")
+    if has_varve:
+        needed.discard("varve_cli")
     if "upkeep_bench" in needed:
         needed.add("sync_shim")
     if "tier_bench" in needed:
@@ -103,7 +104,7 @@ def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
         needed.add("kafka")
     if any(one.startswith("wal/") and "/varve/" not in one for one in contenders):
         needed.add("wal_peers")
-    return sorted(needed - {"search_bench"})  # a script
+    return sorted(needed)
 
 
 def command(options: argparse.Namespace) -> str:

@@ -19,7 +19,8 @@ test_packages=(btrfs-progs e2fsprogs xfsprogs curl netcat-openbsd python3-jsonsc
   libabsl-dev libgoogle-glog-dev strace systemd make meson)
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
-  libnats-dev nats-server libuv1-dev python3-lmdb)
+  libnats-dev nats-server libuv1-dev)
+python_bench_packages=(python3-lmdb)
 sanitizer_packages=(clang libclang-rt-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
 

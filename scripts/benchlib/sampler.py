@@ -20,7 +20,7 @@ from .brokers import Deployment, broker_of, needs_kafka
 from .figures import Figure, Figures
 from .targets import Suite
 
-SCRIPTS = Path(__file__).resolve().parents[2] / "bench"
+ROOT = Path(__file__).resolve().parents[2]
 OTHER_LOAD_MAX = 0.08  # of all cores
 REPEATS_MAX = 2
 REPEATING_S = 390  # no sample is repeated after this time, so that a busy machine finishes
@@ -41,6 +41,12 @@ Metrics = dict[str, float]
 
 def say(text: str, end: str = "\n") -> None:
     print(text, end=end, file=sys.stderr, flush=True)
+
+
+def script_of(program: str) -> Path | None:
+    """Returns the source of a program that is written in Python."""
+    path = ROOT / f"bench/{program}.py"
+    return path if path.exists() else None
 
 
 def busy_seconds() -> float:
@@ -89,6 +95,8 @@ class Sampler:
         if megabytes:
             self.environment["VARVE_BENCH_LOAD_BYTES"] = str(megabytes * 10**6)
         self.environment["VARVE_BENCH_SYNC_SHIM"] = str(programs / "libsync_shim.so")
+        # The package that `./dev python` builds, unless the caller names another.
+        self.environment.setdefault("PYTHONPATH", str(ROOT / "python"))
         self.skipped: dict[str, str] = {}  # the reason for each contender
         self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
         self.discarded = 0
@@ -153,9 +161,8 @@ class Sampler:
         broker = self.brokers.get(broker_of(contender))
         name = f"{contender}/iterations:1/manual_time"
         program = self.suite.program(contender)
-        script = SCRIPTS / f"{program}.py"
         command = [
-            str(script if script.exists() else self.programs / program),
+            str(script_of(program) or self.programs / program),
             f"--benchmark_filter=^{name}$",
             "--benchmark_format=json",
         ]

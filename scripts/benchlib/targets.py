@@ -4,7 +4,7 @@ import math
 import re
 import tomllib
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +23,7 @@ class Work:
     counted: bool = False
     seconds_max: float = math.inf
     rounds_min: int = 0
+    needs: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)

@@ -10,11 +10,13 @@ from pathlib import Path
 from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "scripts"))
+sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "bench")]
 bench = importlib.import_module("bench")
 manual = importlib.import_module("benchlib.manual")
 targets = importlib.import_module("benchlib.targets")
 Figure = importlib.import_module("benchlib.figures").Figure
+Skipped = importlib.import_module("benchlib.sampler").Skipped
+script = importlib.import_module("support.script")
 
 SUITE = targets.load(bench.TARGETS)
 
@@ -91,6 +93,30 @@ class OptionalPeers(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()) as printed, self.assertRaises(SystemExit):
             select("--baseline", str(bench.TARGETS))
         self.assertIn("is not an executable file", printed.getvalue())
+
+
+class Scripts(unittest.TestCase):
+    def test_a_script_is_not_built_but_what_its_work_needs_is(self):
+        self.assertEqual(needs("--only", "python"), ["python_package"])
+        self.assertEqual(needs("--only", "search"), ["varve_cli"])
+        self.assertEqual(bench.needs(SUITE, ["search"], has_varve=True), [])
+
+    def test_the_runner_reads_the_metrics_or_the_skip_of_a_script(self):
+        def sample(work, who):
+            if who == "absent":
+                raise script.Skipped(f"no peer for {work}")
+            return {"cpu_ns": 5}
+
+        def metrics(contender):
+            words = ["x_bench.py", f"--benchmark_filter=^{contender}/iterations:1/manual_time$"]
+            with mock.patch.object(sys, "argv", words):
+                with contextlib.redirect_stdout(io.StringIO()) as printed:
+                    script.main(sample)
+            return bench.Sampler.metrics(contender, printed.getvalue())
+
+        self.assertEqual(metrics("x/scan/varve"), {"cpu_ns": 5})
+        with self.assertRaisesRegex(Skipped, "no peer for scan"):
+            metrics("x/scan/absent")
 
 
 if __name__ == "__main__":

@@ -1,18 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compares the CPU time of the Python package's scans, reads and appends with that of its peers.
 
-It times whichever varve it can import. The rows beside LMDB need the module lmdb.
+It runs under the system's Python, which sees Debian's module lmdb.
 """
 
-import argparse
 import asyncio
-import importlib
+import importlib.util
 import os
 import random
 import sqlite3
-import statistics
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import ExitStack, closing
@@ -20,6 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import varve
+from support import script
 
 KEY = b"key-000000004711"
 HEADERS = {"type": "order", "trace": "0af7651916cd43dd8448eb211c80319c"}
@@ -38,7 +36,7 @@ class Sample:
         self.value = random.Random(1).randbytes(value_bytes)
         self.row = (KEY, self.value, *HEADERS.values())
         self._cleanup = cleanup
-        self._path = cleanup.enter_context(tempfile.TemporaryDirectory()) + "/data"
+        self._path = cleanup.enter_context(script.folder()) + "/data"
 
     def log(self, filled: bool = False, headers: bool = False) -> varve.Log:
         log = self._cleanup.enter_context(varve.Log(self._path))
@@ -50,6 +48,8 @@ class Sample:
         return log
 
     def lmdb(self, filled: bool = False) -> Any:
+        if not importlib.util.find_spec("lmdb"):
+            raise script.Skipped("it needs the module lmdb")
         db = self._cleanup.enter_context(importlib.import_module("lmdb").open(
             self._path, map_size=4 << 30, sync=False, writemap=True))
         with db.begin(write=True) as transaction:
@@ -222,66 +222,39 @@ def durable_tasks_by_hand(sample: Sample) -> Work:
 
 @dataclass(frozen=True)
 class Row:
-    name: str
-    ours: Callable[[Sample], Work]
-    peer_name: str
+    varve: Callable[[Sample], Work]
     peer: Callable[[Sample], Work]
     count: int
-    aim: float | None = None  # the most that varve's time may be of the peer's
     value_bytes: int = 100
 
 
-ROWS = [
-    Row("append", append, "lmdb", append_lmdb, 100_000, 0.5),
-    Row("batch-headers", batches, "sqlite3", batches_sqlite, 50_000, 0.5),
-    Row("scan", scan, "lmdb", scan_lmdb, 300_000, 1),
-    Row("scan-1kb", scan, "lmdb", scan_lmdb, 30_000, value_bytes=1000),
-    Row("scan-100kb", scan, "lmdb", scan_lmdb, 300, value_bytes=100_000),
-    Row("scan-headers", scan_headers, "sqlite3", scan_sqlite, 50_000),
-    Row("point-read", read_first, "lmdb", read_lmdb, 100_000, 2),
-    Row("read-one", read_one, "lmdb", read_lmdb, 100_000, 2),
-    Row("pool-async", pool, "by hand", pool_by_hand, 10_000, 4),
-    Row("append-async", durable_tasks, "by hand", durable_tasks_by_hand, 9600, 2.5),
-]
+ROWS = {
+    "append": Row(append, append_lmdb, 100_000),
+    "batch_headers": Row(batches, batches_sqlite, 50_000),
+    "scan": Row(scan, scan_lmdb, 300_000),
+    "scan_1kb": Row(scan, scan_lmdb, 30_000, value_bytes=1000),
+    "scan_100kb": Row(scan, scan_lmdb, 300, value_bytes=100_000),
+    "scan_headers": Row(scan_headers, scan_sqlite, 50_000),
+    "point_read": Row(read_first, read_lmdb, 100_000),
+    "read_one": Row(read_one, read_lmdb, 100_000),
+    "pool_async": Row(pool, pool_by_hand, 10_000),
+    "append_async": Row(durable_tasks, durable_tasks_by_hand, 9600),
+}
 
 
-def cpu_ns(row: Row, prepare: Callable[[Sample], Work]) -> float:
-    """For one record, in all threads."""
+def measure(name: str, who: str) -> script.Metrics:
+    """Returns the CPU time of all threads for one record."""
+    row = ROWS[name]
+    prepare = {"varve": row.varve, "peer": row.peer}[who]
     with ExitStack() as cleanup:
         work = prepare(Sample(cleanup, row.count, row.value_bytes))
         start = time.process_time_ns()
         handled = work()
         elapsed = time.process_time_ns() - start
     if handled != row.count:
-        sys.exit(f"{row.name}: {prepare.__name__} has handled {handled} of {row.count} records")
-    return elapsed / row.count
-
-
-def judge(row: Row, rounds: int) -> str:
-    try:
-        samples = [(cpu_ns(row, row.peer), cpu_ns(row, row.ours)) for _ in range(rounds)]
-    except ModuleNotFoundError as error:
-        return f"skipped: it needs the module {error.name}"
-    peer, ours = (statistics.median(times) for times in zip(*samples))
-    figures = f"varve {ours:6.0f} ns, {row.peer_name:7} {peer:6.0f} ns, ratio {ours / peer:.2f}"
-    if row.aim is None:
-        return figures
-    return f"{figures}, aim {row.aim}: {'met' if ours / peer <= row.aim else 'missed'}"
-
-
-def main() -> None:
-    names = [row.name for row in ROWS]
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", nargs="+", metavar="ROW", choices=names, default=names,
-                        help=", ".join(names))
-    parser.add_argument("--rounds", type=int, default=5)
-    options = parser.parse_args()
-    if options.rounds < 1:
-        parser.error("--rounds must be at least 1")
-    for row in ROWS:
-        if row.name in options.only:
-            print(f"{row.name:14}", judge(row, options.rounds), flush=True)
+        sys.exit(f"{prepare.__name__} has handled {handled} of {row.count} records")
+    return {"cpu_ns": elapsed / row.count}
 
 
 if __name__ == "__main__":
-    main()
+    script.main(measure)
