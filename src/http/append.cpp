@@ -7,14 +7,14 @@
 namespace varve::inline v0::http {
 namespace {
 
-std::shared_ptr<gateway::RecordAppend> encode_and_check(const Append& append,
-                                                        const Context& context,
-                                                        const stream::TopicPtr& topic) {
+std::shared_ptr<gateway::RecordAppend> encode(const Append& append, const Context& context,
+                                              const stream::TopicPtr& topic) {
   const stream::Service& service = *context.service;
   if (append.options.partition) existing_partition(*topic, *append.options.partition);
   const auto partition_at = [&](std::size_t index) {
     const std::optional<std::int32_t> asked = append.records[index].partition;
-    if (asked) existing_partition(*topic, *asked, fmt::format("records[{}].partition", index));
+    if (asked && *asked >= std::ssize(topic->partitions))
+      existing_partition(*topic, *asked, fmt::format("records[{}].partition", index));
     return asked;
   };
   const auto record_at = [&](std::size_t index, std::vector<Header>& headers) {
@@ -23,8 +23,11 @@ std::shared_ptr<gateway::RecordAppend> encode_and_check(const Append& append,
   auto batches = std::make_shared<gateway::RecordAppend>(topic, append.options);
   require_ok(batches->encode(service, *context.topic_rules, append.records.size(), record_at,
                              partition_at));
-  std::optional<gateway::Refusal> refusal = batches->check(service, *context.topic_rules);
-  if (!refusal) return batches;
+  return batches;
+}
+
+void throw_refusal(std::optional<gateway::Refusal> refusal) {
+  if (!refusal) return;
   if (refusal->fault)
     refusal->status.message = fmt::format("record {}{}", refusal->record, *refusal->fault);
   throw Failure(refusal->status, fmt::format("records[{}]", refusal->record));
@@ -55,13 +58,18 @@ void open_topic(Call& call, const std::string& topic, std::function<void(stream:
 }
 
 void Append::prepare(const Context& context, const stream::TopicPtr& topic) {
-  batches = encode_and_check(*this, context, topic);
+  batches = encode(*this, context, topic);
   records = std::vector<json_form::JsonRecord>();
+  // Nothing is appended if one batch is invalid. The broker checks a single batch itself.
+  if (batches->batch_count() > 1)
+    throw_refusal(batches->check(*context.service, *context.topic_rules));
 }
 
 void Append::check_new_topic(const Context& context, const std::string& name) const {
-  if (!context.service->catalog().topic(name))
-    encode_and_check(*this, context, gateway::planned_topic(*context.service, name));
+  const stream::Service& service = *context.service;
+  if (service.catalog().topic(name)) return;
+  const auto planned = encode(*this, context, gateway::planned_topic(service, name));
+  throw_refusal(planned->check(service, *context.topic_rules));
 }
 
 void Append::send(Call& call, std::function<void()> next) const {
@@ -69,6 +77,14 @@ void Append::send(Call& call, std::function<void()> next) const {
     require_ok(online);
     next();
   });
+}
+
+void Append::require_accepted() const {
+  std::optional<gateway::Refusal> failed = batches->failure();
+  if (!failed || batches->batch_count() > 1) return;
+  if (failed->fault || failed->status.code == stream::Errc::message_too_large ||
+      failed->status.code == stream::Errc::invalid_record)
+    throw_refusal(std::move(failed));
 }
 
 }  // namespace varve::inline v0::http

@@ -18,14 +18,18 @@ void authorize_append(const Call& call, const std::string& topic);
 void open_topic(Call& call, const std::string& topic, std::function<void(stream::TopicPtr)> next);
 
 struct Append {
-  // Encodes the records, and throws unless the topic accepts all of them. For any thread.
+  // Encodes the records. If they make several batches, throws unless the topic accepts all of them.
+  // For any thread.
   void prepare(const Context& context, const stream::TopicPtr& topic);
 
-  // If the topic does not exist, throws what prepare() would after its creation. For any thread.
+  // If the topic does not exist, throws unless it would accept the records. For any thread.
   void check_new_topic(const Context& context, const std::string& name) const;
 
   // Runs `next` when every batch has its result. Sends nothing if a partition is offline.
   void send(Call& call, std::function<void()> next) const;
+
+  // After send(): throws if the topic has refused the records of the only batch.
+  void require_accepted() const;
 
   std::vector<json_form::JsonRecord> records{};  // prepare() consumes them
   gateway::AppendOptions options{.split = true};

@@ -1,7 +1,6 @@
 #include "http/connection.hpp"
 
 #include <utility>
-#include <vector>
 
 #include "varve/detail/base/guard.hpp"
 
@@ -69,14 +68,15 @@ std::function<void()> Connection::waker() {
 void Connection::read_more(std::size_t size, bool ends_line) {
   if (std::exchange(reading_, true)) return;
   if (input_.empty()) input_.shrink_to_fit();
-  const auto buffer = std::make_shared<std::vector<std::byte>>(size);
+  const auto buffer = std::make_shared_for_overwrite<std::byte[]>(size);
   auto received = [self = shared_from_this(), buffer](std::size_t count) {
     self->reading_ = false;
-    self->input_ += count == 0 ? std::string_view("\n") : text(Bytes(*buffer).first(count));
+    self->input_ += count == 0 ? std::string_view("\n") : text(Bytes(buffer.get(), count));
     self->resume();
   };
   using AtEnd = net::Stream::AtEnd;
-  socket_->read(*buffer, std::move(received), ends_line ? AtEnd::report : AtEnd::close);
+  socket_->read({buffer.get(), size}, std::move(received),
+                ends_line ? AtEnd::report : AtEnd::close);
 }
 
 void Connection::send(std::string data) {

@@ -1,12 +1,12 @@
 #include "http/event_stream.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "json/json_writer.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -93,6 +93,7 @@ std::string EventStream::pull() {
 void EventStream::write_events(std::string& out) {
   Cursor& cursor = setup_.cursors[page_cursor_];
   const std::vector<Page::Entry>& entries = page_->entries;
+  out.reserve(std::min(page_->lease.bytes(), piece_bytes + piece_bytes / 16));
   while (entry_ < entries.size()) {
     if (out.size() >= piece_bytes) return;
     const Page::Entry& entry = entries[entry_];
@@ -123,10 +124,11 @@ void EventStream::write_events(std::string& out) {
 }
 
 void EventStream::write_id(std::string& out, std::string_view suffix) const {
-  out += "id: ";
-  for (const Cursor& cursor : setup_.cursors)
-    fmt::format_to(std::back_inserter(out), "{}:{},", cursor.partition, cursor.next);
-  out.pop_back();
+  std::string_view before = "id: ";
+  for (const Cursor& cursor : setup_.cursors) {
+    json_form::write_integer(out, std::exchange(before, ","), cursor.partition);
+    json_form::write_integer(out, ":", cursor.next);
+  }
   out.append(suffix) += '\n';
 }
 

@@ -12,23 +12,7 @@
 #include "http/failure.hpp"
 
 namespace varve::inline v0::http {
-
-void refuse_wide_request(std::string_view text) {
-  if (common::has_wide_mark(text))
-    throw Failure(415, "unsupported_encoding", "the request is UTF-16 or UTF-32; send it as UTF-8");
-}
-
-InputJson parse_input(std::string_view text) {
-  json_form::JsonParser parser;
-  return to_tree(parse_input(parser, text));
-}
-
-const json_form::JsonValue& parse_input(json_form::JsonParser& parser, std::string_view text) {
-  refuse_wide_request(text);
-  const auto parsed = parser.parse(text);
-  if (!parsed) throw Failure(400, "invalid_json", parsed.error().context());
-  return **parsed;
-}
+namespace {
 
 InputJson to_tree(const json_form::JsonValue& value) {
   using Kind = json_form::JsonValue::Kind;
@@ -50,6 +34,36 @@ InputJson to_tree(const json_form::JsonValue& value) {
   return tree;
 }
 
+Failure not_an_object() { return {400, "invalid_request", "the request must be a JSON object"}; }
+
+Failure unknown_field(std::string_view path, std::initializer_list<std::string_view> names) {
+  return invalid_field(path, fmt::format("is unknown; the fields are {}",
+                                         fmt::join(names.begin(), names.end(), ", ")));
+}
+
+Failure not_in_range(std::string_view path, std::int64_t min, std::int64_t max) {
+  return invalid_field(path, fmt::format("must be a whole number from {} to {}", min, max));
+}
+
+}  // namespace
+
+void refuse_wide_request(std::string_view text) {
+  if (common::has_wide_mark(text))
+    throw Failure(415, "unsupported_encoding", "the request is UTF-16 or UTF-32; send it as UTF-8");
+}
+
+InputJson parse_input(std::string_view text) {
+  json_form::JsonParser parser;
+  return to_tree(parse_input(parser, text));
+}
+
+const json_form::JsonValue& parse_input(json_form::JsonParser& parser, std::string_view text) {
+  refuse_wide_request(text);
+  const auto parsed = parser.parse(text);
+  if (!parsed) throw Failure(400, "invalid_json", parsed.error().context());
+  return **parsed;
+}
+
 std::optional<std::int64_t> to_integer(std::string_view text) {
   std::int64_t number = 0;
   const char* const end = text.data() + text.size();
@@ -67,16 +81,14 @@ Ack to_ack(const std::optional<std::string>& text) {
 Fields::Fields(const InputJson& object, std::string path)
     : object_(object), path_(std::move(path)) {
   if (object.is_object()) return;
-  if (path_.empty()) throw Failure(400, "invalid_request", "the request must be a JSON object");
+  if (path_.empty()) throw not_an_object();
   throw invalid_field(path_, "must be an object");
 }
 
 void Fields::allow_only(std::initializer_list<std::string_view> names) const {
   for (const auto& item : object_.items())
     if (std::find(names.begin(), names.end(), item.key()) == names.end())
-      throw invalid_field(path_of(item.key()),
-                          fmt::format("is unknown; the fields are {}",
-                                      fmt::join(names.begin(), names.end(), ", ")));
+      throw unknown_field(path_of(item.key()), names);
 }
 
 std::string Fields::path_of(std::string_view name) const {
@@ -104,7 +116,7 @@ std::optional<std::int64_t> Fields::integer(const char* name, std::int64_t min,
     const auto number = value->get<std::int64_t>();
     if (number >= min && number <= max) return number;
   }
-  throw invalid_field(path_of(name), fmt::format("must be a whole number from {} to {}", min, max));
+  throw not_in_range(path_of(name), min, max);
 }
 
 std::string Fields::required_text(const char* name) const {
@@ -146,6 +158,45 @@ std::vector<stream::ConfigChange> Fields::config_changes() const {
                          value.is_string() ? value.get<std::string>() : value.dump()});
   }
   return changes;
+}
+
+ParsedFields::ParsedFields(const json_form::JsonValue& object) : object_(object) {
+  if (object.kind != json_form::JsonValue::Kind::object) throw not_an_object();
+}
+
+// The error does not depend on the order of the fields.
+void ParsedFields::allow_only(std::initializer_list<std::string_view> names) const {
+  std::optional<std::string_view> least;
+  for (const json_form::JsonValue& field : object_)
+    if (std::ranges::find(names, field.name) == names.end())
+      least = std::min(field.name, least.value_or(field.name));
+  if (least) throw unknown_field(*least, names);
+}
+
+const json_form::JsonValue* ParsedFields::find(std::string_view name) const {
+  const json_form::JsonValue* const value = object_.find(name);
+  return value == nullptr || value->kind == json_form::JsonValue::Kind::null ? nullptr : value;
+}
+
+std::optional<std::string> ParsedFields::text(std::string_view name) const {
+  const json_form::JsonValue* const value = find(name);
+  if (value == nullptr) return std::nullopt;
+  if (value->kind == json_form::JsonValue::Kind::string) return std::string(value->text);
+  throw invalid_field(name, "must be a string");
+}
+
+std::optional<std::int64_t> ParsedFields::integer(std::string_view name, std::int64_t min,
+                                                  std::int64_t max) const {
+  const json_form::JsonValue* const value = find(name);
+  if (value == nullptr) return std::nullopt;
+  const std::optional<std::int64_t> number = value->integer();
+  if (number && *number >= min && *number <= max) return number;
+  throw not_in_range(name, min, max);
+}
+
+std::string ParsedFields::required_text(std::string_view name) const {
+  if (auto value = text(name)) return *std::move(value);
+  throw invalid_field(name, "is missing");
 }
 
 }  // namespace varve::inline v0::http

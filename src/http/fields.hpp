@@ -25,9 +25,8 @@ void refuse_wide_request(std::string_view text);
 // Parses one value of at most 32 levels, which may have a byte order mark.
 InputJson parse_input(std::string_view text);
 
-// The two steps of parse_input(), for a caller that also needs the text of a value.
+// The same without building a tree. The result is valid until the parser is used again.
 const json_form::JsonValue& parse_input(json_form::JsonParser& parser, std::string_view text);
-InputJson to_tree(const json_form::JsonValue& value);
 
 std::optional<std::int64_t> to_integer(std::string_view text);
 
@@ -56,6 +55,23 @@ class Fields {
  private:
   const InputJson& object_;
   std::string path_;
+};
+
+// The same for a whole request that is still in its parser.
+class ParsedFields {
+ public:
+  explicit ParsedFields(const json_form::JsonValue& object);
+
+  void allow_only(std::initializer_list<std::string_view> names) const;
+
+  const json_form::JsonValue* find(std::string_view name) const;
+  std::optional<std::string> text(std::string_view name) const;
+  std::optional<std::int64_t> integer(std::string_view name, std::int64_t min,
+                                      std::int64_t max) const;
+  std::string required_text(std::string_view name) const;
+
+ private:
+  const json_form::JsonValue& object_;
 };
 
 }  // namespace varve::inline v0::http

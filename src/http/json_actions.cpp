@@ -44,7 +44,7 @@ void write_message(std::string& out, const RecordView& record, std::int32_t part
 // end that the partition had when the request began.
 class RangeScan : public std::enable_shared_from_this<RangeScan> {
  public:
-  RangeScan(JsonCall& call, const Fields& fields)
+  RangeScan(JsonCall& call, const ParsedFields& fields)
       : call_(call),
         start_(fields.integer("start_ts", 0, INT64_MAX).value_or(0)),
         end_(fields.integer("end_ts", start_, INT64_MAX).value_or(INT64_MAX)),
@@ -140,7 +140,7 @@ void with_message_fields(const std::function<void()>& check) {
   }
 }
 
-json_form::JsonRecord record_of_message(const Fields& fields, const std::string& metadata) {
+json_form::JsonRecord record_of_message(const ParsedFields& fields) {
   json_form::JsonRecord record;
   record.value = fields.required_text("message");
   record.key = fields.text("key");
@@ -150,7 +150,11 @@ json_form::JsonRecord record_of_message(const Fields& fields, const std::string&
     record.timestamp = *time;
   }
   if (auto level = fields.text("level")) record.headers.push_back({"level", std::move(level)});
-  if (!metadata.empty()) record.headers.push_back({"metadata", metadata});
+  if (const json_form::JsonValue* const given = fields.find("metadata")) {
+    std::string metadata;
+    given->write_compact(metadata);
+    record.headers.push_back({"metadata", std::move(metadata)});
+  }
   return record;
 }
 
@@ -160,32 +164,31 @@ JsonCall::JsonCall(Context& shared, auth::Principal who, std::uint32_t turn,
                    std::function<void()> wake)
     : Call(shared, std::move(who)), turn_(turn), wake_(std::move(wake)) {}
 
-void JsonCall::parse(std::string_view line, const std::string& default_topic) {
+void JsonCall::parse(json_form::JsonParser& parser, std::string_view line,
+                     const std::string& default_topic) {
   request_bytes = line.size() + 1;
   // A web page can make a browser post lines of JSON to any port.
-  closes = line.find(" HTTP/1.") != std::string_view::npos && line[0] >= 'A' && line[0] <= 'Z';
+  closes = line[0] >= 'A' && line[0] <= 'Z' && line.find(" HTTP/1.") != std::string_view::npos;
   if (closes) throw Failure(400, "invalid_json", "this port does not speak HTTP");
   spend_rate();
   hold_memory(line.size());
-  json_form::JsonParser parser;
-  const json_form::JsonValue& parsed = parse_input(parser, line);
-  request_ = std::make_shared<const InputJson>(to_tree(parsed));
-  const Fields fields(*request_);
+  request_ = &parse_input(parser, line);
+  const ParsedFields fields(*request_);
   const std::string action = fields.required_text("action");
   for (const std::string_view known : {"write", "read", "login"})
     if (action == known) name = known;
   if (name != action || name == "unknown")
     throw invalid_field("action", "must be write, read or login");
-  if (fields.find("metadata") != nullptr) parsed.find("metadata")->write_compact(metadata_);
   topic_name = fields.text("topic").value_or(default_topic);
   traceparent = fields.text("traceparent").value_or("");
   if (name == "write") request_kind = stream::CompletedRequest::Kind::produce;
   if (name == "read") request_kind = stream::CompletedRequest::Kind::consume;
-  runs_alone = name != "write" || !service().catalog().topic(topic_name);
+  if (name == "write") topic_ = catalog().topic(topic_name);
+  runs_alone = topic_ == nullptr;
 }
 
 void JsonCall::run() {
-  const Fields fields(*request_);
+  const ParsedFields fields(*request_);
   if (name == "login") return log_in_with(fields);
   if (caller.needs_login())
     throw Failure(401, "unauthenticated",
@@ -206,7 +209,7 @@ void JsonCall::fail(const Failure& failure) {
   respond(failure.status, to_line({{"status", "error"}, {"error", failure.to_json()["error"]}}));
 }
 
-void JsonCall::log_in_with(const Fields& fields) {
+void JsonCall::log_in_with(const ParsedFields& fields) {
   fields.allow_only({"action", "user", "password"});
   if (!caller.needs_login())
     throw invalid_field("action", "cannot be login: this connection needs none");
@@ -215,22 +218,25 @@ void JsonCall::log_in_with(const Fields& fields) {
   });
 }
 
-void JsonCall::write(const Fields& fields) {
+void JsonCall::write(const ParsedFields& fields) {
   fields.allow_only({"action", "topic", "message", "level", "timestamp", "metadata", "key", "ack",
                      "traceparent"});
-  record_ = record_of_message(fields, metadata_);
+  record_ = record_of_message(fields);
   ack_ = to_ack(fields.text("ack"));
-  authorize_append(*this, topic_name);
-  topic_ = catalog().topic(topic_name);
-  if (!topic_) return append_alone();
+  if (!topic_) {
+    authorize_append(*this, topic_name);
+    return append_alone();
+  }
+  authorize(Operation::write, ResourceType::topic, topic_name);
   const auto key = record_.key ? std::optional(bytes(*record_.key)) : std::nullopt;
   partition_ = gateway::choose_partition(*topic_, key, turn_);
 }
 
 void JsonCall::append_all(std::vector<std::shared_ptr<JsonCall>> writes) {
-  std::ranges::stable_sort(writes, {}, [](const std::shared_ptr<JsonCall>& call) {
+  const auto target = [](const std::shared_ptr<JsonCall>& call) {
     return std::tie(call->partition_, call->topic_name);
-  });
+  };
+  if (!std::ranges::is_sorted(writes, {}, target)) std::ranges::stable_sort(writes, {}, target);
   for (auto begin = writes.begin(); begin != writes.end();) {
     const JsonCall& first = **begin;
     const auto end = std::find_if(begin, writes.end(), [&](const std::shared_ptr<JsonCall>& call) {
@@ -280,6 +286,7 @@ void JsonCall::append_alone() {
   open_topic(*this, topic_name, [this, append](const stream::TopicPtr& topic) {
     with_message_fields([&] { append->prepare(context(), topic); });
     append->send(*this, [this, append] {
+      with_message_fields([&] { append->require_accepted(); });
       if (const auto failed = append->batches->failure()) throw Failure(failed->status);
       acknowledge(append->batches->stored().front());
       wake_();
@@ -289,6 +296,8 @@ void JsonCall::append_alone() {
 
 // The caller wakes the connection, so that it takes its next lines after all replies of a batch.
 void JsonCall::acknowledge(const gateway::RecordAppend::Stored& stored) {
+  constexpr std::size_t usual_bytes = 96;
+  reply.reserve(usual_bytes + topic_name.size());
   reply = R"({"status":"ok","topic":)";
   json_form::write_string(reply, topic_name);
   json_form::write_integer(reply, R"(,"partition":)", stored.partition);
@@ -298,7 +307,7 @@ void JsonCall::acknowledge(const gateway::RecordAppend::Stored& stored) {
   finish(200, reply.size());
 }
 
-void JsonCall::read(const Fields& fields) {
+void JsonCall::read(const ParsedFields& fields) {
   fields.allow_only({"action", "topic", "start_ts", "end_ts", "max", "cursor", "traceparent"});
   const auto scan = std::make_shared<RangeScan>(*this, fields);
   authorize(Operation::read, ResourceType::topic, topic_name);

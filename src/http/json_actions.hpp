@@ -19,12 +19,13 @@ class JsonCall final : public Call {
   // `wake` is called when there is a `reply`. `turn` chooses the partition of writes.
   JsonCall(Context& shared, auth::Principal who, std::uint32_t turn, std::function<void()> wake);
 
-  // Every request starts here. Both throw a Failure.
-  void parse(std::string_view line, const std::string& default_topic);
+  // Every request starts here. Both throw a Failure. `parser` holds the request until run() returns.
+  void parse(json_form::JsonParser& parser, std::string_view line,
+             const std::string& default_topic);
   void run();
 
   // Whether run() has left a write to an existing topic for append_all().
-  bool awaits_append() const noexcept { return topic_ != nullptr; }
+  bool awaits_append() const noexcept { return topic_ != nullptr && !is_finished(); }
 
   // Appends such writes of one connection, with one batch for those in a row to the same partition.
   // Each gets the reply that it would get alone.
@@ -39,22 +40,21 @@ class JsonCall final : public Call {
   std::string reply{};
 
  private:
-  void log_in_with(const Fields& fields);
-  void write(const Fields& fields);
+  void log_in_with(const ParsedFields& fields);
+  void write(const ParsedFields& fields);
   static bool append_as_batch(std::span<const std::shared_ptr<JsonCall>> writes);
   void append_alone();
   void acknowledge(const gateway::RecordAppend::Stored& stored);
-  void read(const Fields& fields);
+  void read(const ParsedFields& fields);
 
   const std::uint32_t turn_;
   const std::function<void()> wake_;
-  std::shared_ptr<const InputJson> request_;
-  std::string metadata_;  // as text, because `request_` has rounded its numbers; empty for null
+  const json_form::JsonValue* request_ = nullptr;
 
   // Of a write.
   json_form::JsonRecord record_;
   Ack ack_ = Ack::disk;
-  stream::TopicPtr topic_;
+  stream::TopicPtr topic_;  // if it existed when the line arrived
   std::int32_t partition_ = 0;
 };
 

@@ -12,6 +12,7 @@ constexpr std::size_t running_calls_max = 256;
 constexpr std::size_t unsent_bytes_max = 64 << 10;
 constexpr std::size_t login_line_bytes_max = 8 << 10;
 constexpr std::size_t line_read_bytes = 16 << 10;
+constexpr std::size_t pipeline_read_bytes = 64 << 10;  // the writes of one read share a sync
 
 }  // namespace
 
@@ -25,6 +26,7 @@ JsonConnection::JsonConnection(Context& context, std::shared_ptr<net::Stream> so
 void JsonConnection::advance() {
   std::vector<std::shared_ptr<JsonCall>> writes;
   run_lines(writes);
+  if (!waiting_) parser_.reset();
   JsonCall::append_all(std::move(writes));
 }
 
@@ -45,15 +47,21 @@ void JsonConnection::run_lines(std::vector<std::shared_ptr<JsonCall>>& writes) {
 }
 
 void JsonConnection::send_replies() {
+  std::string replies;
+  const bool was_closing = closing_;
   while (!closing_ && !running_.empty() && running_.front()->is_finished()) {
     const std::shared_ptr<JsonCall> call = std::move(running_.front());
     running_.pop_front();
-    principal_ = call->caller.principal;
-    send(std::move(call->reply));
+    if (call->name == "login") principal_ = call->caller.principal;
+    if (replies.empty())
+      replies = std::move(call->reply);
+    else
+      replies += call->reply;
     // tick() may never find a client idle that keeps sending.
     closing_ = call->closes || (running_.empty() && call->caller.is_revoked());
-    if (closing_) socket_->close_after_writes("");
   }
+  send(std::move(replies));
+  if (closing_ && !was_closing) socket_->close_after_writes("");
   if (!context_.security.needs_login(principal_)) socket_->trust();
 }
 
@@ -75,7 +83,8 @@ bool JsonConnection::take_line() {
   if (line.find_first_not_of(" \t\r") == std::string_view::npos) return true;
   socket_->clear_deadline();
   waiting_ = make_call();
-  waiting_->step([&] { waiting_->parse(line, default_topic_); });
+  if (!parser_) parser_.emplace();
+  waiting_->step([&] { waiting_->parse(*parser_, line, default_topic_); });
   return true;
 }
 
@@ -101,6 +110,7 @@ bool JsonConnection::check_line(std::string_view line) {
 
 void JsonConnection::await_input() {
   if (is_busy()) return;
+  const bool is_pipelined = input_.size() >= line_read_bytes && line_begin_ > 0;
   searched_ -= line_begin_;
   input_.erase(0, std::exchange(line_begin_, 0));
   if (input_.empty()) {
@@ -108,7 +118,7 @@ void JsonConnection::await_input() {
   } else if (!std::exchange(receiving_, true)) {
     socket_->set_deadline(context_.limits.transfer_timeout, "the line took too long");
   }
-  read_more(line_read_bytes, !input_.empty());
+  read_more(is_pipelined ? pipeline_read_bytes : line_read_bytes, !input_.empty());
 }
 
 std::shared_ptr<JsonCall> JsonConnection::make_call() {

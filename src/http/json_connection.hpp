@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,7 +34,8 @@ class JsonConnection final : public Connection {
   std::size_t line_begin_ = 0;  // in `input_`
   std::size_t searched_ = 0;    // `input_` has no line end between `line_begin_` and this
   net::Lease line_lease_;
-  std::shared_ptr<JsonCall> waiting_;  // for the running calls to finish
+  std::shared_ptr<JsonCall> waiting_;            // for the running calls to finish
+  std::optional<json_form::JsonParser> parser_;  // has its request; freed after the lines of a read
   std::deque<std::shared_ptr<JsonCall>> running_;
   bool receiving_ = false;  // a line has begun, and its deadline runs
   bool closing_ = false;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "json/json_writer.hpp"
+#include "stream/format/batch.hpp"
 #include "stream/format/records.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -13,6 +14,7 @@ namespace {
 constexpr std::size_t running_reads_max = 4;
 constexpr std::size_t page_bytes = 512 << 10;
 constexpr std::size_t small_page_bytes = 32 << 10;
+constexpr std::size_t light_fetch_bytes = 64 << 10;
 // Also how long the fetch of a client that has left stays in the broker.
 constexpr std::chrono::seconds tail_wait{10};
 
@@ -27,6 +29,23 @@ bool has_leader(const stream::Service& service, const stream::TopicPartition& of
   return !topic || index >= topic->partitions.size() || topic->partitions[index].leader >= 0;
 }
 
+// Whether formatting takes so little time that the socket thread should not wake another for it.
+bool is_light(const stream::FetchedPartition& fetched) {
+  if (fetched.size_bytes() > light_fetch_bytes) return false;
+  for (Bytes rest = fetched.batches; !rest.empty();) {
+    const auto header = stream::parse_batch_header(rest);
+    if (!header || header->codec() != 0) return false;
+    rest = rest.subspan(header->size);
+  }
+  return true;
+}
+
+// About its memory.
+std::size_t weight_of(const Page& page) {
+  const std::size_t commas = page.entries.empty() ? 0 : page.entries.size() - 1;
+  return page.text.size() - commas + 2 * sizeof(Page::Entry) * page.entries.size();
+}
+
 void add_record(Page& page, const PageRequest& request, const RecordView& record) {
   const std::size_t before = page.text.size();
   if (before > 0) page.text += ',';
@@ -34,7 +53,6 @@ void add_record(Page& page, const PageRequest& request, const RecordView& record
   request.format(page.text, record, request.from.partition);
   const std::size_t size = page.text.size() - begin;
   if (size == 0) return page.text.resize(before);
-  page.lease.add(size + 2 * sizeof(Page::Entry));
   page.entries.push_back({static_cast<std::int64_t>(record.offset.value), begin, size});
 }
 
@@ -44,8 +62,9 @@ bool fill_page(Page& page, const PageRequest& request, stream::FetchedPartition 
   page.status = std::move(fetched.status);
   page.start_offset = fetched.log_start_offset;
   page.end_offset = visible_end(request, fetched);
+  page.text.reserve(std::min(page.text.size() + 2 * fetched.size_bytes(), bytes_max));
   stream::FetchedRecords records(std::move(fetched), page.next_offset);
-  while (page.entries.size() < request.records_max && page.lease.bytes() < bytes_max) {
+  while (page.entries.size() < request.records_max && weight_of(page) < bytes_max) {
     const auto next = records.next();
     if (!next.has_value()) {
       // The records before the damage are delivered first.
@@ -69,6 +88,7 @@ bool extend_page(Page& page, const PageRequest& request, stream::FetchedPartitio
   const auto fill = [&] {
     has_room = fill_page(page, request, std::move(fetched), limit);
     page.text.shrink_to_fit();
+    page.lease.add(weight_of(page) - page.lease.bytes());
   };
   if (!detail::guarded(fill)) page.status = {stream::Errc::unknown_server_error, "out of memory"};
   return has_room && page.status.ok();
@@ -146,16 +166,20 @@ void PageReader::receive(const std::shared_ptr<Read>& read, stream::FetchedParti
     return restart(read);
   }
   if (!read->fetches.accept(fetched)) return finish(*read);
+  if (is_light(fetched))
+    return proceed(read, extend_page(*read->page, read->request, std::move(fetched), *memory_));
   worker_.run([this, read, fetched = std::move(fetched)]() mutable {
     detail::guarded([&] {
       const bool has_room = extend_page(*read->page, read->request, std::move(fetched), *memory_);
-      mailbox_->post([this, read, has_room] {
-        if (!has_room || !read->fetches.may_continue()) return finish(*read);
-        read->request.wait = false;
-        restart(read);
-      });
+      mailbox_->post([this, read, has_room] { proceed(read, has_room); });
     });
   });
+}
+
+void PageReader::proceed(const std::shared_ptr<Read>& read, bool has_room) {
+  if (!has_room || !read->fetches.may_continue()) return finish(*read);
+  read->request.wait = false;
+  restart(read);
 }
 
 void PageReader::restart(const std::shared_ptr<Read>& read) {

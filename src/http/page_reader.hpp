@@ -52,7 +52,7 @@ struct PageRequest {
   stream::Isolation isolation = stream::Isolation::read_committed;
   bool wait = false;  // for records to arrive; the page may still be empty
   std::size_t records_max = std::numeric_limits<std::size_t>::max();
-  // Runs on the reader's thread. It skips a record by appending nothing.
+  // Runs on the socket thread or the reader's own. It skips a record by appending nothing.
   std::function<void(std::string& out, const RecordView&, std::int32_t partition)> format =
       format_record;
   std::int64_t end = std::numeric_limits<std::int64_t>::max();  // no record at or after it is read
@@ -90,6 +90,7 @@ class PageReader {
 
   void start(const std::shared_ptr<Read>& read);
   void receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched);
+  void proceed(const std::shared_ptr<Read>& read, bool has_room);
   void restart(const std::shared_ptr<Read>& read);
   void finish(Read& read);
 

@@ -1,6 +1,10 @@
 #include "http/record_body.hpp"
 
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <cstdint>
+#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,11 +20,12 @@ namespace {
 
 using json_form::DataFormat;
 
-// These four find where the parts of a body end, so that an error can name its record. They do not
+// These functions find where the parts of a body end, so that an error can name its record. They do not
 // validate: any text is safe, and a value that is cut short takes all of it.
 
 void skip_space(std::string_view& rest) {
-  rest.remove_prefix(std::min(rest.find_first_not_of(" \t\r\n"), rest.size()));
+  const auto is_space = [](char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; };
+  while (!rest.empty() && is_space(rest.front())) rest.remove_prefix(1);
 }
 
 bool take_mark(std::string_view& rest, char mark) {
@@ -30,13 +35,32 @@ bool take_mark(std::string_view& rest, char mark) {
   return true;
 }
 
+// Passes the blocks from `at` on in which each quote follows exactly one backslash. Strings often
+// hold JSON, which has too many quotes to stop at each. `at` is at least 2.
+std::size_t skip_escaped_quotes(std::string_view text, std::size_t at) {
+  using Block [[gnu::vector_size(16)]] = char;
+  const auto block_at = [text](std::size_t position) {
+    Block block;
+    std::memcpy(&block, &text[position], sizeof block);
+    return block;
+  };
+  for (; at + sizeof(Block) <= text.size(); at += sizeof(Block)) {
+    const auto stops =
+        (block_at(at) == '"') & ((block_at(at - 1) != '\\') | (block_at(at - 2) == '\\'));
+    const auto halves = std::bit_cast<std::array<std::uint64_t, 2>>(stops);
+    if ((halves[0] | halves[1]) != 0) break;
+  }
+  return at;
+}
+
 // The position after the string whose opening quote is at `at`.
 std::size_t string_end(std::string_view text, std::size_t at) {
-  while ((at = text.find('"', at + 1)) != std::string_view::npos) {
+  for (;;) {
+    at = text.find('"', at == 0 ? 1 : skip_escaped_quotes(text, at + 1));
+    if (at == std::string_view::npos) return text.size();
     const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
     if (backslashes % 2 == 0) return at + 1;
   }
-  return text.size();
 }
 
 std::string_view take_value(std::string_view& rest) {

@@ -137,8 +137,10 @@ const Route& match_route(Exchange& exchange) {
     exchange.handler = route.handler;
     exchange.variables = *std::move(variables);
     if (path.starts_with("/v1/") && mark < target.size()) {
-      exchange.query = parse_query(route, target.substr(mark + 1), ' ');
-      exchange.query_with_plus = parse_query(route, target.substr(mark + 1), '+');
+      const std::string_view query = target.substr(mark + 1);
+      const bool has_plus = query.find('+') != std::string_view::npos;
+      exchange.query = parse_query(route, query, ' ');
+      exchange.query_with_plus = has_plus ? parse_query(route, query, '+') : exchange.query;
     }
     return route;
   }

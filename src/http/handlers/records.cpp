@@ -202,10 +202,14 @@ void send_page(Exchange& exchange, std::int32_t partition, const Page& page) {
   if (page.status.code == stream::Errc::offset_out_of_range && page.next_offset < page.start_offset)
     throw outside_partition(page.next_offset, {partition, page.start_offset, page.end_offset});
   require_ok(page.status);
+  constexpr std::size_t envelope_bytes_max = 128;
   std::string body = R"({"records":[)";
+  body.reserve(page.text.size() + envelope_bytes_max);
   append_elements(body, page);
-  body += fmt::format("],\"next_offset\":{},\"start_offset\":{},\"end_offset\":{}}}\n",
-                      page.next_offset, page.start_offset, page.end_offset);
+  json_form::write_integer(body, R"(],"next_offset":)", page.next_offset);
+  json_form::write_integer(body, R"(,"start_offset":)", page.start_offset);
+  json_form::write_integer(body, R"(,"end_offset":)", page.end_offset);
+  body += "}\n";
   exchange.respond(Response{200, std::move(body)});
 }
 
@@ -218,6 +222,7 @@ void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
     response.body.replace(response.body.size() - 2, 2, ",");  // reopens the object
   }
   response.body += R"("records":[)";
+  response.body.reserve(response.body.size() + 40 * append.stored().size());
   for (const gateway::RecordAppend::Stored& one : append.stored()) {
     if (!response.body.ends_with('[')) response.body += ',';
     if (one.offset < 0) {
@@ -232,6 +237,15 @@ void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
   exchange.respond(std::move(response));
 }
 
+// Waking the worker, and being woken by it, takes longer than the work on a small body.
+void work_on_body(Exchange& exchange, std::function<void()> work, std::function<void()> next) {
+  constexpr std::size_t small_request_bytes = 16 << 10;
+  if (exchange.request_bytes > small_request_bytes)
+    return exchange.offload(*exchange.context().worker, std::move(work), std::move(next));
+  work();
+  next();
+}
+
 }  // namespace
 
 void produce_records(Exchange& exchange) {
@@ -242,23 +256,34 @@ void produce_records(Exchange& exchange) {
   append->options.partition = exchange.number("partition", 0, INT32_MAX);
   append->options.ack = to_ack(exchange.parameter("ack"));
   append->options.turn = exchange.context().next_turn++;
-  common::Worker& worker = *exchange.context().worker;
-  const auto opened = [&exchange, &worker, append](const stream::TopicPtr& topic) {
-    exchange.offload(
-        worker, [&exchange, append, topic] { append->prepare(exchange.context(), topic); },
-        [&exchange, append] {
-          append->send(exchange, [&exchange, append] { send_offsets(exchange, *append->batches); });
-        });
+  const auto parse = [&exchange, append] {
+    const std::string body = std::move(exchange.request.body);
+    append->records = parse_record_body(body, exchange.request.header("content-type").value_or(""));
   };
+  const auto send = [&exchange, append] {
+    append->send(exchange, [&exchange, append] {
+      append->require_accepted();
+      send_offsets(exchange, *append->batches);
+    });
+  };
+  if (const stream::TopicPtr topic = exchange.catalog().topic(name)) {
+    const auto encode = [&exchange, append, parse, topic] {
+      parse();
+      append->prepare(exchange.context(), topic);
+    };
+    return work_on_body(exchange, encode, send);
+  }
   // Validation comes first, so that a refused request creates no topic.
-  exchange.offload(
-      worker,
-      [&exchange, name, body = std::move(exchange.request.body),
-       type = exchange.request.header("content-type").value_or(""), append] {
-        append->records = parse_record_body(body, type);
-        append->check_new_topic(exchange.context(), name);
-      },
-      [&exchange, name, opened] { open_topic(exchange, name, opened); });
+  const auto validate = [&exchange, append, parse, name] {
+    parse();
+    append->check_new_topic(exchange.context(), name);
+  };
+  const auto opened = [&exchange, append, send](const stream::TopicPtr& topic) {
+    work_on_body(
+        exchange, [&exchange, append, topic] { append->prepare(exchange.context(), topic); }, send);
+  };
+  work_on_body(exchange, validate,
+               [&exchange, name, opened] { open_topic(exchange, name, opened); });
 }
 
 void read_records(Exchange& exchange) {

@@ -47,6 +47,27 @@ class Api(GatewayTest):
         self.call("POST", "/v1/topics/copy/records", self.page("t")["records"])
         self.assertEqual(self.page("copy"), self.page("t"))
 
+    def test_a_string_ends_at_its_own_quote(self):
+        values = ['"}' * (n % 3) + "x" * n + tail for n in range(40)
+                  for tail in ("", '"', "\\", '\\"', "\\\\", '"' * 20, '\\"}' * 9)]
+        self.produce("t", values)
+        self.assertEqual(self.values("t", "max=1000"), values)
+
+    def test_a_refusal_is_the_same_for_any_size_and_number_of_batches(self):
+        self.create("t", 2, {"cleanup.policy": "compact", "max.message.bytes": "30000",
+                             "message.timestamp.after.max.ms": "1000"})
+        early = {"key": "k", "value": "", "timestamp": 9 * 10**12}
+        for code, bad in [("invalid_record", {"value": "no key"}), ("invalid_timestamp", early)]:
+            replies = [self.call("POST", "/v1/topics/t/records", status=400, body=[
+                {"key": "k", "value": "x" * size, "partition": first}, {**bad, "partition": 0}])
+                for size in (1, 20_000) for first in (0, 1)]
+            self.assertEqual(replies, [{"error": {**replies[0]["error"], "code": code,
+                                                  "field": "records[1]"}}] * 4)
+        reply = self.call("POST", "/v1/topics/t/records", {"key": "k", "value": "x" * 40_000},
+                          status=413)
+        self.assertEqual((list(reply), reply["error"]["field"]), (["error"], "records[0]"))
+        self.assertEqual(self.call("GET", "/v1/topics/t")["record_count"], 0)
+
     def test_pipelining_head_and_continue(self):
         replies = self.raw(b'POST /v1/topics/t/records HTTP/1.1\r\nContent-Length: 13\r\n\r\n'
                            b'{"value":"a"}HEAD / HTTP/1.1\r\n\r\nGET /healthz HTTP/1.0\r\n\r\n')

@@ -85,6 +85,17 @@ class JsonOverTcp(GatewayTest):
         for (topic, partition), values in expected.items():
             self.assertEqual(self.values(topic, partition=partition), values)
 
+    def test_a_request_that_waits_for_earlier_writes_keeps_its_fields(self):
+        self.serve()
+        self.create("old")
+        *written, got = self.talk(
+            write("a", topic="old"), write("b", topic="new", metadata=[1.5]),
+            write("c" * 70_000, topic="old"), write("d", topic="new"), read(topic="new", max=1))
+        self.assertEqual([(one["topic"], one["offset"]) for one in written],
+                         [("old", 0), ("new", 0), ("old", 1), ("new", 1)])
+        self.assertEqual([(one["message"], one["metadata"]) for one in got["messages"]],
+                         [("b", [1.5])])
+
     def test_a_changed_setting_applies_to_the_next_write(self):
         self.serve()
         self.create("t")
@@ -98,7 +109,7 @@ class JsonOverTcp(GatewayTest):
         self.serve()
         bad = [({}, "action"), ({"action": "unknown"}, "action"), ({"action": "write"}, "message"),
                (write(1), "message"), (write("", timestamp=1.5), "timestamp"),
-               (write("", levle="x"), "levle"), (write("", topic="a/b"), "topic"),
+               (write("", z=1, levle="x", y=2), "levle"), (write("", topic="a/b"), "topic"),
                (read(start_ts=2, end_ts=1), "end_ts"), (read(cursor="x"), "cursor")]
         replies = self.talk(*(request for request, _ in bad))
         self.assertEqual([one["error"]["field"] for one in replies], [field for _, field in bad])

@@ -99,7 +99,8 @@ class Storage(GatewayTest):
         self.assertEqual([int(word) for word in printed.split()], found)
         self.assertRegex(command("topic", "describe", "t"), rb"archive \d{6} bytes")
 
-    def test_archived_records(self):
+    def archive_records(self):
+        """Returns twelve values, three to a segment. The first seven are only in the archive."""
         self.serve_tiered()
         values = [f"record {n} " * 500 for n in range(12)]
         for value in values:
@@ -113,6 +114,24 @@ class Storage(GatewayTest):
                 return False
 
         wait_until(only_archived, "local retention")
+        return values
+
+    def test_a_page_of_archived_records_takes_several_fetches(self):
+        values = self.archive_records()
+        # The first fetch waits for the download, and returns one record.
+        self.assertEqual(self.values("t", "from=0&max=2"), values[:2])
+        # A later fetch may find its segment still missing, which only ends the page.
+        offset = 1
+        while offset < len(values):
+            page = self.page("t", f"from={offset}&max=4")
+            found = [one["value"] for one in page["records"]]
+            self.assertIn(len(found), range(1, 5))
+            self.assertEqual(found, values[offset:page["next_offset"]])
+            self.assertEqual((page["start_offset"], page["end_offset"]), (0, len(values)))
+            offset = page["next_offset"]
+
+    def test_archived_records(self):
+        values = self.archive_records()
         self.assertEqual(self.values("t", "from=6&max=1"), [values[6]])
         self.assertEqual(self.tail("t/events?from=start").values(12), values)
         [reply] = self.talk({"action": "read", "topic": "t"})
