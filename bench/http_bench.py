@@ -10,7 +10,6 @@ import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from typing import BinaryIO
 
 from support import script
 from support.script import QUICK, Metrics
@@ -30,14 +29,14 @@ class Line:
     def __init__(self, port: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input: BinaryIO = self.socket.makefile("rb", 1 << 18)
+        self.input = self.socket.makefile("rb", 1 << 18)
 
     def http(self, method: str, path: str, body: str = "") -> bytes:
         self.socket.sendall(f"{method} /v1/topics/t/{path} HTTP/1.1\r\nHost: localhost\r\n"
                             f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
         head = b"".join(iter(lambda: self.input.readline().removesuffix(b"\r\n"), b""))
         require(head.startswith(b"HTTP/1.1 200"), f"{method} {path} failed")
-        return self.input.read(int(re.findall(rb"Content-Length: (\d+)", head)[0]))
+        return bytes(self.input.read(int(re.findall(rb"Content-Length: (\d+)", head)[0])))
 
     def redis(self, command: str, times: int = 1) -> int:
         """Sends the command that often at once. Returns the number of strings in the replies."""
