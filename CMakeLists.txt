@@ -28,6 +28,7 @@ set(VARVE_PLATFORM ${varve_platform} CACHE STRING "The system calls that the cor
 # Everything but the library is for those who work on varve itself; a project that embeds varve with
 # add_subdirectory gets one target and nothing else.
 option(VARVE_BUILD_CLI "Build the varve command" ${varve_with_tools})
+option(VARVE_SPLIT_CLI "Let the command load the broker from a shared library, and only when a call needs it" ON)
 option(VARVE_BUILD_TESTS "Build the tests" ${varve_with_tools})
 option(VARVE_BUILD_EXAMPLES "Build the examples" ${varve_with_tools})
 option(VARVE_BUILD_BENCH "Build the benchmarks (needs Google Benchmark)" OFF)

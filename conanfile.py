@@ -157,6 +157,8 @@ class VarveConan(ConanFile):
             toolchain.cache_variables[variable] = part in enabled
         toolchain.cache_variables["VARVE_LIBRAFT"] = "package"
         toolchain.cache_variables["VARVE_USE_GOOGLE_CRC32C"] = "crc32c" in self._packages("stream")
+        # The dependencies may be static libraries that cannot become part of a shared one.
+        toolchain.cache_variables["VARVE_SPLIT_CLI"] = bool(self.options.shared)
         toolchain.cache_variables["VARVE_BUILD_TESTS"] = False
         toolchain.cache_variables["VARVE_BUILD_EXAMPLES"] = False
         toolchain.generate()

@@ -23,7 +23,7 @@ if(NOT CMAKE_CROSSCOMPILING)
            "${varve_generated}/varve.zsh"
     COMMAND "${CMAKE_COMMAND}" -D "varve=$<TARGET_FILE:varve_cli>" -P
             "${CMAKE_CURRENT_LIST_DIR}/write_command_files.cmake"
-    DEPENDS varve_cli "${CMAKE_CURRENT_LIST_DIR}/write_command_files.cmake"
+    DEPENDS varve_cli $<TARGET_NAME_IF_EXISTS:varve_cli_all> "${CMAKE_CURRENT_LIST_DIR}/write_command_files.cmake"
     WORKING_DIRECTORY "${varve_generated}"
     COMMENT "Generating the manual page and the completion scripts"
     VERBATIM)

@@ -78,7 +78,10 @@ def make_portable(installed: Path, version: str, work: Path, results: Path) -> N
     top = work / f"varve-{version}-linux-{platform.machine()}"
     bundle = top / "lib/varve"
     bundle.mkdir(parents=True)
-    libraries = libraries_of(installed / "bin/varve")
+    # The command loads these only when a call needs them, so ldd does not list them.
+    programs = list(installed.glob("lib*/**/libvarve_command*.so.*"))
+    needed = [one for file in [installed / "bin/varve", *programs] for one in libraries_of(file)]
+    libraries = list({library.name: library for library in [*programs, *needed]}.values())
     for library in libraries:
         shutil.copy(library, bundle / library.name)
     [loader] = [library.name for library in libraries if library.name.startswith("ld-linux")]

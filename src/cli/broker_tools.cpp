@@ -12,6 +12,7 @@
 
 #ifdef VARVE_CLI_STREAM
 #include "varve/stream/backup.hpp"
+#include "varve/stream/codec.hpp"
 #endif
 #ifdef VARVE_CLI_CLUSTER
 #include "varve/cluster/restore.hpp"
@@ -131,10 +132,12 @@ std::optional<Exit> verify_if_broker(const LookCommand& command) {
   return worse(printed, Exit::corrupt);
 }
 
-std::optional<Exit> salvage_if_broker(const std::filesystem::path& directory) {
-  if (!is_whole_broker(directory)) return std::nullopt;
-  const auto all =
-      with_progress_line("logs verified", std::bind_front(stream::salvage_broker, directory));
+std::optional<Exit> salvage_if_broker(const SalvageCommand& command) {
+  if (!is_whole_broker(command.directory)) return std::nullopt;
+  announce_salvage(command);
+  if (command.dry_run) return run_verify({command.directory});
+  const auto all = with_progress_line("logs verified",
+                                      std::bind_front(stream::salvage_broker, command.directory));
   if (!all) return fail(all.error());
   Output output;
   if (all->empty()) output.line("nothing was wrong, nothing was changed");
@@ -152,13 +155,14 @@ std::optional<Exit> salvage_if_broker(const std::filesystem::path& directory) {
   return output.finish(Exit::ok);
 }
 
+const Codec* varve_partition_codec() { return stream::batch_codec().get(); }
+
 #else
 
 std::optional<Exit> copy_if_broker(const CopyCommand& /*command*/) { return std::nullopt; }
 std::optional<Exit> verify_if_broker(const LookCommand& /*command*/) { return std::nullopt; }
-std::optional<Exit> salvage_if_broker(const std::filesystem::path& /*directory*/) {
-  return std::nullopt;
-}
+std::optional<Exit> salvage_if_broker(const SalvageCommand& /*command*/) { return std::nullopt; }
+const Codec* varve_partition_codec() { return nullptr; }
 
 #endif
 

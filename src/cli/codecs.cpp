@@ -1,13 +1,9 @@
 #include "codecs.hpp"
 
+#include "broker_tools.hpp"
+
 #ifdef VARVE_CLI_COMPRESS
 #include "varve/compress/codecs.hpp"
-#endif
-#ifdef VARVE_CLI_ENCRYPT
-#include "varve/encrypt/keys.hpp"
-#endif
-#ifdef VARVE_CLI_STREAM
-#include "varve/stream/codec.hpp"
 #endif
 
 namespace varve::cli {
@@ -16,9 +12,8 @@ namespace varve::cli {
 
 std::vector<std::shared_ptr<const Codec>> all_codecs() {
   auto codecs = compress::all_codecs();
-#ifdef VARVE_CLI_STREAM
-  codecs.push_back(stream::batch_codec());
-#endif
+  if (const Codec* const codec = varve_partition_codec())
+    codecs.emplace_back(std::shared_ptr<void>(), codec);
   return codecs;
 }
 
@@ -37,15 +32,6 @@ Result<Compression> parse_compression(std::string_view text) {
 }
 
 #endif
-
-Result<std::shared_ptr<const Cipher>> load_cipher([[maybe_unused]] std::string_view file) {
-#ifdef VARVE_CLI_ENCRYPT
-  return encrypt::load_key_file(file);
-#else
-  return Error(Errc::invalid_argument,
-               "this build has no encryption; rebuild with -DVARVE_WITH_ENCRYPT=ON");
-#endif
-}
 
 Options looking() {
   Options options;

@@ -288,9 +288,10 @@ Exit Command::run(int argc, const char* const* argv) {
     app_->parse(words_to_parse({argv + std::min(argc, 1), argv + argc}));
   } catch (const CLI::CallForVersion& version) {
     return print_help(version.what());
-  } catch (const CLI::Success&) {
-    return print_help(help_of(chosen().describe()));
   } catch (const CLI::ParseError& error) {
+    if (chosen().unparsed_) return chosen().unparsed_();
+    if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::Success))
+      return print_help(help_of(chosen().describe()));
     complain(fmt::format("{} (see '{} --help')",
                          chosen().usage_error(error.get_exit_code(), error.what()),
                          chosen().path_));

@@ -144,6 +144,9 @@ class Command {
   // An error of the step ends the command with Exit::usage.
   void before_run(std::function<Result<void>()> step);
 
+  // Runs in place of the help and of a usage error, for a command that declares only some flags.
+  void on_unparsed(std::function<Exit()> run) { unparsed_ = std::move(run); }
+
   // Everything that was declared, without hidden flags.
   CommandInfo describe() const;
 
@@ -167,6 +170,7 @@ class Command {
   std::vector<std::shared_ptr<void>> states_;
   std::vector<std::function<Result<void>()>> before_run_;
   std::function<Exit()> run_;
+  std::function<Exit()> unparsed_;
 };
 
 }  // namespace varve::cli

@@ -18,10 +18,7 @@
 
 namespace varve::cli {
 
-// Each of these registers a group of commands; main.cpp calls them.
-void add_record_commands(Command& varve);
-void add_inspection_commands(Command& varve);
-void add_maintenance_commands(Command& varve);
+// Each of these registers a command or a group of commands; see program.hpp.
 void add_pin_commands(Command& varve);
 void add_archive_commands(Command& varve);
 void add_bench_command(Command& varve);
@@ -138,6 +135,7 @@ Exit run_info(const LookCommand& command);
 Exit run_verify(const LookCommand& command);
 Exit print_verify_report(const VerifyReport& report, bool json);
 Exit run_dump(const LookCommand& command);
+void announce_salvage(const SalvageCommand& command);
 Exit run(const SalvageCommand& command);
 Exit run(const TrimCommand& command);
 Exit run(const CompactCommand& command);

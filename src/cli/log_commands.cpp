@@ -9,6 +9,7 @@
 #include "commands.hpp"
 #include "common_flags.hpp"
 #include "deletion.hpp"
+#include "program.hpp"
 
 namespace varve::cli {
 namespace {
@@ -82,6 +83,15 @@ void add_look(Command& varve, const std::string& name, const std::string& summar
   add_directory(command, look.directory);
   add_json(command, look.json);
   command.on_run([&look, function] { return function(look); });
+}
+
+void add_verify(Command& varve) {
+  add_look(varve, "verify", "Check every byte of a log or broker and report all damage",
+           run_verify);
+}
+
+void add_dump(Command& varve) {
+  add_look(varve, "dump", "Print the header of each frame, for debugging", run_dump);
 }
 
 void add_info(Command& varve) {
@@ -201,25 +211,11 @@ void add_restore(Command& varve) {
 
 }  // namespace
 
-void add_record_commands(Command& varve) {
-  add_append(varve);
-  add_read(varve);
-}
-
-void add_inspection_commands(Command& varve) {
-  add_info(varve);
-  add_stats(varve);
-  add_look(varve, "verify", "Check every byte of a log or broker and report all damage",
-           run_verify);
-  add_look(varve, "dump", "Print the header of each frame, for debugging", run_dump);
-}
-
-void add_maintenance_commands(Command& varve) {
-  add_salvage(varve);
-  add_trim(varve);
-  add_compact(varve);
-  add_backup(varve);
-  add_restore(varve);
+std::vector<CommandEntry> log_commands() {
+  return {{"append", add_append},   {"read", add_read},       {"info", add_info},
+          {"stats", add_stats},     {"verify", add_verify},   {"dump", add_dump},
+          {"salvage", add_salvage}, {"trim", add_trim},       {"compact", add_compact},
+          {"backup", add_backup},   {"restore", add_restore}, {"pin", add_pin_commands}};
 }
 
 void add_bench_command(Command& varve) {

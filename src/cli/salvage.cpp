@@ -27,12 +27,16 @@ void print(const SalvageReport& report, Output& output) {
 
 }  // namespace
 
-Exit run(const SalvageCommand& command) {
+void announce_salvage(const SalvageCommand& command) {
   announce(command.dry_run,
            fmt::format("drop what is damaged in {}, and keep copies of the damaged files",
                        command.directory.string()));
+}
+
+Exit run(const SalvageCommand& command) {
+  if (const auto exit = salvage_if_broker(command)) return *exit;
+  announce_salvage(command);
   if (command.dry_run) return run_verify({command.directory});
-  if (const auto exit = salvage_if_broker(command.directory)) return *exit;
   Output output;
   Result<SalvageReport> report = [&] {
     ProgressLine progress("salvaging");

@@ -5,6 +5,7 @@
 #include "command.hpp"
 #include "log_dir.hpp"
 #include "support/catch.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::test {
 namespace {
@@ -31,6 +32,21 @@ TEST_CASE("cli: append, compact and trim refuse a broker's folders", "[cli]") {
   CHECK_FALSE(std::filesystem::exists(root.path() / "MANIFEST"));
   CHECK(run_varve({"append", (root.path() / "other").string()}).exit == ok);
 }
+
+#ifdef VARVE_CLI_STREAM
+TEST_CASE("cli: a partition's batch that cannot be decoded is damage", "[cli]") {
+  const TempDir root;
+  Options options;
+  options.codecs = {stream::batch_codec()};
+  Log log = Log::open(root.path(), std::move(options)).value();
+  const EncodedBatch batch{stream::batch_codec_id, 1, 20, {}, {}, bytes("not a Kafka batch")};
+  REQUIRE(log.submit({&batch, 1}, log.end_offset(), Ack::os));
+  REQUIRE(log.close());
+  const Outcome read = run_varve({"read", root.path()});
+  CHECK(read.exit == corrupt);
+  CHECK_THAT(read.err, Catch::Contains("cannot be decompressed"));
+}
+#endif
 
 }  // namespace
 }  // namespace varve::test

@@ -33,7 +33,7 @@ endforeach()
 if(NOT VARVE_TEST_FOLDERS) # otherwise only some of the libraries are built
   list(TRANSFORM varve_modules PREPEND varve_ OUTPUT_VARIABLE libraries)
   set(binaries "")
-  foreach(binary IN ITEMS varve ${libraries} varve_cli)
+  foreach(binary IN ITEMS varve ${libraries} varve_cli varve_cli_all)
     if(TARGET ${binary})
       get_target_property(type ${binary} TYPE)
       if(type MATCHES "STATIC_LIBRARY|SHARED_LIBRARY|EXECUTABLE")

@@ -51,18 +51,14 @@ add_library(
   transaction.cpp
   user.cpp
   wire_client.cpp)
-target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")
-varve_use_utf8(varve_cli_client)
-target_link_libraries(varve_cli_client PRIVATE varve::kafka fmt::fmt nlohmann_json::nlohmann_json
-                                               OpenSSL::SSL RdKafka::rdkafka re2::re2)
+varve_cli_set_up(varve_cli_client)
+target_link_libraries(varve_cli_client PRIVATE varve::kafka OpenSSL::SSL RdKafka::rdkafka re2::re2)
 target_compile_definitions(varve_cli_client PRIVATE VARVE_CLI_CLIENT)
 if(TARGET varve_cluster)
   target_sources(varve_cli_client PRIVATE admin_request.cpp node.cpp partition.cpp)
   target_link_libraries(varve_cli_client PRIVATE varve::cluster)
 endif()
 varve_cli_use_modules(cluster)
-set_target_properties(varve_cli_client PROPERTIES CXX_EXTENSIONS OFF)
-varve_set_warnings(varve_cli_client)
 
 target_link_libraries(varve_cli_parts PRIVATE varve_cli_client)
 target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_CLIENT)

@@ -16,7 +16,7 @@ use_release() {
   git archive "$commit" | tar -x -C "$prefix/source" ||
     die "this clone lacks commit $commit; run git fetch --unshallow"
   (cd "$prefix/source" && cmake --preset dev -DVARVE_BUILD_TESTS=OFF -DVARVE_BUILD_EXAMPLES=OFF \
-    -DVARVE_WITH_GRPC=OFF && cmake --build --preset dev --target varve_cli)
+    -DVARVE_WITH_GRPC=OFF -DVARVE_SPLIT_CLI=OFF && cmake --build --preset dev --target varve_cli)
   cp "$prefix/source/build/dev/src/cli/varve" "$RELEASED.new"
   mv "$RELEASED.new" "$RELEASED"
   rm -rf "$prefix/source"

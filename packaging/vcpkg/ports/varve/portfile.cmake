@@ -38,6 +38,7 @@ vcpkg_check_features(
 vcpkg_cmake_configure(
   SOURCE_PATH "${SOURCE_PATH}"
   OPTIONS -DVARVE_BUILD_TESTS=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_INSTALL=ON -DVARVE_LIBRAFT=package
+          -DVARVE_SPLIT_CLI=OFF # vcpkg_copy_tools moves only the executable
           ${options})
 vcpkg_cmake_install()
 vcpkg_cmake_config_fixup(CONFIG_PATH lib/cmake/varve)
