@@ -21,6 +21,7 @@ speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server libuv1-dev)
 python_bench_packages=(python3-lmdb)
+cli_bench_packages=(sqlite3)
 http_bench_packages=(redis-tools) # has the server too, without its service
 sanitizer_packages=(clang libclang-rt-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
