@@ -1,6 +1,7 @@
 // The mode and group of a log's files.
 #include <grp.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -9,6 +10,7 @@
 
 #include "support/child.hpp"
 #include "support/log_tools.hpp"
+#include "support/refuse_call.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/snapshot.hpp"
 
@@ -106,6 +108,17 @@ TEST_CASE("file mode: chmod and chgrp under a running writer let a sidecar read"
     return reader.status() && read == records ? 0 : 1;
   });
   CHECK(sidecar.wait() == 0);
+}
+
+TEST_CASE("file mode: a log whose owner and group are right never calls fchown", "[file mode]") {
+  const TempDir directory;
+  Child service([&](const PipeEnd&, const PipeEnd&) {
+    if (!filter_call(SYS_fchown, SECCOMP_RET_KILL_PROCESS)) return 2;
+    Log log = Log::open(directory.path(), with_file_mode(0640)).value();
+    return log.append({.value = bytes("paid")}) && log.close() ? 0 : 1;
+  });
+  CHECK(service.wait() == 0);
+  CHECK(file_modes_in(directory.path()) == Modes{0640});
 }
 
 }  // namespace

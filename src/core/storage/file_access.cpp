@@ -29,14 +29,23 @@ std::optional<struct stat> regular_file(const Directory& directory, std::string_
   return status && S_ISREG(status->st_mode) ? status : std::nullopt;
 }
 
+// Returns whether the file has that group, and that user if one is given. Calls fchown only to change
+// something, because a sandbox may end the process at that call.
+bool set_owner(const Descriptor& fd, std::optional<uid_t> user, gid_t group) {
+  struct stat now {};
+  if (::fstat(fd.get(), &now) == 0 && now.st_gid == group &&
+      now.st_uid == user.value_or(now.st_uid))
+    return true;
+  return ::fchown(fd.get(), user.value_or(static_cast<uid_t>(-1)), group) == 0;
+}
+
 // Files that root creates in another user's log must not lock that user out.
 void give_to_log_owner(const Directory& directory, const Descriptor& fd, std::string_view name) {
   if (::geteuid() != 0) return;
   auto owner = name == lock_name ? std::nullopt : regular_file(directory, lock_name);
   if (!owner) owner = status_at(directory, ".");
-  if (owner && ::fchown(fd.get(), owner->st_uid, owner->st_gid) != 0) {
-    // The file system has no owners, or it maps root to nobody.
-  }
+  // This fails if the file system has no owners, or maps root to nobody.
+  if (owner) set_owner(fd, owner->st_uid, owner->st_gid);
 }
 
 // The mode is looked up for every new file, so that chmod and chgrp also hold while the writer
@@ -50,8 +59,7 @@ Result<void> set_access(const Directory& directory, const Descriptor& fd, const 
   if (model && (mode & S_IRWXG) != 0) {
     const auto parent = status_at(directory, ".");
     const bool inherits_group = parent && (parent->st_mode & S_ISGID) != 0;
-    const bool same_group =
-        inherits_group || ::fchown(fd.get(), static_cast<uid_t>(-1), model->st_gid) == 0;
+    const bool same_group = inherits_group || set_owner(fd, std::nullopt, model->st_gid);
     // The operator granted access to one group, which must not pass to another.
     if (!same_group && !directory.file_mode) mode &= ~mode_t{S_IRWXG};
   }
