@@ -1,7 +1,11 @@
-# varve_set_warnings(<target>): our warnings, for our own sources only. Nothing here is exported, and
-# a project that embeds varve does not see them either.
+# varve_set_warnings(<target>): our warnings, for our own sources only. Nothing here is exported.
+# In a project that embeds varve, that project's warnings apply neither to varve's sources nor to its
+# headers, as with an installed varve.
 function(varve_set_warnings target)
   if(NOT varve_IS_TOP_LEVEL)
+    target_compile_options(${target} PRIVATE -w)
+    set_property(TARGET ${target} APPEND PROPERTY INTERFACE_SYSTEM_INCLUDE_DIRECTORIES
+                                                  "$<BUILD_INTERFACE:${varve_SOURCE_DIR}/include>")
     return()
   endif()
   if(CMAKE_CXX_COMPILER_ID MATCHES "GNU|Clang")

@@ -39,6 +39,9 @@ function(expect what actual expected)
   endif()
 endfunction()
 
+# varve's headers and sources have padding, and hello.cpp has none.
+add_compile_options(-Wall -Wextra -Werror -Werror=padded)
+
 take_snapshot(before)
 add_subdirectory(../../.. varve)
 take_snapshot(after)
@@ -59,8 +62,9 @@ expect("tests of varve" "${tests}" "")
 foreach(property IN ITEMS COMPILE_OPTIONS LINK_OPTIONS INTERFACE_COMPILE_OPTIONS INTERFACE_LINK_OPTIONS)
   set(expected_${property} "value-NOTFOUND")
 endforeach()
+set(expected_COMPILE_OPTIONS -w)
 if(NOT BUILD_SHARED_LIBS) # only what drops unused code
-  set(expected_COMPILE_OPTIONS -ffunction-sections -fdata-sections)
+  list(APPEND expected_COMPILE_OPTIONS -ffunction-sections -fdata-sections)
   set(expected_INTERFACE_LINK_OPTIONS "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_KEEP_SECTIONS>>>:LINKER:--gc-sections>")
 endif()
 foreach(property IN ITEMS COMPILE_OPTIONS LINK_OPTIONS INTERFACE_COMPILE_OPTIONS INTERFACE_LINK_OPTIONS)
