@@ -22,8 +22,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // A writer may have replaced the checkpoint since `manifest` was read.
@@ -122,10 +121,12 @@ Result<VerifyReport> verify_journal(StorageBackend& storage, const Progress& pro
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
-  const bool is_journal = storage.stat(journal_name) || storage.stat(ring_names[0]);
-  return is_journal ? verify_journal(storage, progress) : verify_log(storage, progress);
+  const bool is_journal = storage.stat(detail::journal_name) || storage.stat(detail::ring_names[0]);
+  return is_journal ? detail::verify_journal(storage, progress)
+                    : detail::verify_log(storage, progress);
 }
 
 Result<VerifyReport> verify(const std::filesystem::path& directory, const Progress& progress) {
@@ -133,6 +134,7 @@ Result<VerifyReport> verify(const std::filesystem::path& directory, const Progre
   return verify(*storage, progress);
 }
 
+namespace detail {
 namespace {
 
 std::string kind_of(const Frame& frame) {
@@ -193,6 +195,7 @@ FrameInfo describe_lost(const Damage& damage) {
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameInfo&)>& visit) {
   if (!visit) return Error(Errc::invalid_argument, "dump: the visit function is empty");
@@ -202,9 +205,9 @@ Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameI
     if (info.state == FrameInfo::State::damaged) damaged.emplace(info.file, info.position);
     return more = visit(info);
   };
-  ExamineOptions options;
-  options.visit = [&](const ExaminedSegment& segment, const Frame* frame) {
-    if (frame != nullptr) return show(describe_frame(segment.name(), *frame));
+  detail::ExamineOptions options;
+  options.visit = [&](const detail::ExaminedSegment& segment, const detail::Frame* frame) {
+    if (frame != nullptr) return show(detail::describe_frame(segment.name(), *frame));
     FrameInfo info;
     info.file = segment.name();
     info.state = FrameInfo::State::damaged;
@@ -213,14 +216,14 @@ Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameI
     info.base_offset = {segment.meta.base_offset};
     return show(info);
   };
-  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage));
-  const auto found = examine(*view.storage, options);
+  VARVE_TRY_ASSIGN(const detail::ReplayedView view, detail::ReplayedView::of(storage));
+  const auto found = detail::examine(*view.storage, options);
   if (!found) return found.error();
   if (!more || (found->intact() && !view.damage)) return {};
   // What a writer replaced meanwhile looks like damage, too: verify() looks again.
   VARVE_TRY_ASSIGN(const VerifyReport report, verify(storage));
   for (const Damage& one : report.damage)
-    if (more && !damaged.contains({one.file, one.begin})) show(describe_lost(one));
+    if (more && !damaged.contains({one.file, one.begin})) show(detail::describe_lost(one));
   return {};
 }
 

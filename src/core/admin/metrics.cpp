@@ -1,6 +1,7 @@
 #include "varve/metrics.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
 
 constexpr MetricInfo table[] = {
@@ -55,9 +56,10 @@ constexpr HistogramInfo histograms[] = {
 };
 
 }  // namespace
+}  // namespace detail
 
-std::span<const MetricInfo> metric_table() noexcept { return table; }
+std::span<const MetricInfo> metric_table() noexcept { return detail::table; }
 
-std::span<const HistogramInfo> histogram_table() noexcept { return histograms; }
+std::span<const HistogramInfo> histogram_table() noexcept { return detail::histograms; }
 
 }  // namespace varve::inline v0

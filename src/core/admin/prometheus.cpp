@@ -9,10 +9,8 @@
 #include "varve/detail/base/prometheus_text.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
-
-using detail::prometheus_label;
-using detail::PrometheusText;
 
 template <class One>
 std::string label_of(const One& one) {
@@ -36,44 +34,48 @@ void put(PrometheusText& text, std::string_view name, const std::string& label,
 }
 
 }  // namespace
+}  // namespace detail
 
 std::string prometheus_text(std::span<const LogMetrics> logs, MetricKinds kinds) {
-  PrometheusText text;
+  detail::PrometheusText text;
   for (const MetricInfo& info : metric_table()) {
     if (kinds == MetricKinds::gauges && (!info.gauge || info.own)) continue;
     text.head(info.name, info.help, info.gauge ? "gauge" : "counter");
     for (const LogMetrics& one : logs)
-      text.sample(info.name, "", label_of(one), one.metrics.*info.field);
+      text.sample(info.name, "", detail::label_of(one), one.metrics.*info.field);
   }
   if (kinds == MetricKinds::gauges) return text.take();
   // compaction_milliseconds in the base unit that Prometheus expects. The table holds integers only.
   constexpr std::string_view compaction = "compaction_duration_seconds";
   text.head(compaction, "Duration of the last pass of compaction.", "gauge");
   for (const LogMetrics& one : logs)
-    text.sample(compaction, "", label_of(one),
+    text.sample(compaction, "", detail::label_of(one),
                 static_cast<double>(one.metrics.compaction_milliseconds) / 1e3);
   for (const HistogramInfo& info : histogram_table()) {
     text.head(info.name, info.help, "histogram");
-    for (const LogMetrics& one : logs) put(text, info.name, label_of(one), one.metrics.*info.field);
+    for (const LogMetrics& one : logs)
+      detail::put(text, info.name, detail::label_of(one), one.metrics.*info.field);
   }
   return text.take();
 }
 
 std::string prometheus_text(std::span<const LogReplication> logs) {
-  PrometheusText text;
+  detail::PrometheusText text;
   const auto put_all = [&](std::string_view name, std::string_view help, auto value,
                            std::string_view type = "gauge") {
     text.head(name, help, type);
     for (const LogReplication& one : logs)
-      text.sample(name, "", label_of(one), value(one.replication));
+      text.sample(name, "", detail::label_of(one), value(one.replication));
   };
   const auto put_members = [&](std::string_view name, std::string_view help, auto value) {
     text.head(name, help, "gauge");
     for (const LogReplication& one : logs)
       for (const Replication::Member& member : one.replication.members)
         if (const auto known = value(member))
-          text.sample(name, "", label_of(one) + ',' + prometheus_label("member", member.address),
-                      *known);
+          text.sample(
+              name, "",
+              detail::label_of(one) + ',' + detail::prometheus_label("member", member.address),
+              *known);
   };
   using Role = Replication::Role;
   using Member = Replication::Member;
@@ -82,7 +84,8 @@ std::string prometheus_text(std::span<const LogReplication> logs) {
   text.head(role_name, "1 for the role that this replica has, 0 for the others.", "gauge");
   for (const LogReplication& one : logs)
     for (const Role role : {Role::follower, Role::candidate, Role::leader, Role::none})
-      text.sample(role_name, "", label_of(one) + ',' + prometheus_label("role", to_text(role)),
+      text.sample(role_name, "",
+                  detail::label_of(one) + ',' + detail::prometheus_label("role", to_text(role)),
                   one.replication.role == role ? 1 : 0);
   put_all("replication_failed", "1 if this replica has failed and no longer participates.",
           [](const Replication& now) { return now.failure ? 1 : 0; });

@@ -26,8 +26,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 class Salvager {
@@ -467,10 +466,11 @@ class Salvager {
 };
 
 }  // namespace
+}  // namespace detail
 
 Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress) {
-  auto report = Salvager(storage, progress).run();
-  if (!report) return in_log(storage, report.error());
+  auto report = detail::Salvager(storage, progress).run();
+  if (!report) return detail::in_log(storage, report.error());
   return report;
 }
 

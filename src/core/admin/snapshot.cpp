@@ -39,8 +39,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Whether a storage could not share a file for reasons that do not keep anybody from copying it.
@@ -513,6 +512,7 @@ Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& t
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<void> detail::check_empty(StorageBackend& to) {
   VARVE_TRY_ASSIGN(const auto entries, to.list());
@@ -551,13 +551,14 @@ Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to
 
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options) {
-  Mutex nobody_gives;
-  const auto view = ReplayedView::of(from);
+  detail::Mutex nobody_gives;
+  const auto view = detail::ReplayedView::of(from);
   if (view && !view->damage)
     return detail::snapshot(*view->storage, to, options, nobody_gives, Options());
-  const Error error = view ? in_log(from, journal_refusal(*view->damage)) : view.error();
-  EventLog(options.logger, from.describe())
-      .write_error(events::snapshot_failed, error, to.describe());
+  const Error error =
+      view ? detail::in_log(from, detail::journal_refusal(*view->damage)) : view.error();
+  detail::EventLog(options.logger, from.describe())
+      .write_error(detail::events::snapshot_failed, error, to.describe());
   return error;
 }
 
@@ -566,22 +567,23 @@ Result<SnapshotReport> snapshot(const std::filesystem::path& from, const std::fi
   const auto source = open_file_storage(from, false);
   const auto target = source ? open_file_storage(to, true, options.file_mode) : source;
   if (target) return snapshot(**source, **target, options);
-  EventLog(options.logger, from.string())
-      .write_error(events::snapshot_failed, target.error(), to.string());
+  detail::EventLog(options.logger, from.string())
+      .write_error(detail::events::snapshot_failed, target.error(), to.string());
   return target.error();
 }
 
 Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
                                const RestoreOptions& options) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = restore_quietly(backup, to, options);
+  auto report = detail::restore_quietly(backup, to, options);
   if (options.logger == nullptr) return report;
-  const EventLog log(options.logger, to.describe());
+  const detail::EventLog log(options.logger, to.describe());
   if (report)
-    log.write(events::restored, backup.describe(), report->offsets.begin, report->offsets.end,
-              report->segments, report->bytes, std::chrono::steady_clock::now() - begin);
+    log.write(detail::events::restored, backup.describe(), report->offsets.begin,
+              report->offsets.end, report->segments, report->bytes,
+              std::chrono::steady_clock::now() - begin);
   else
-    log.write_error(events::restore_failed, report.error(), backup.describe());
+    log.write_error(detail::events::restore_failed, report.error(), backup.describe());
   return report;
 }
 
@@ -590,8 +592,8 @@ Result<SnapshotReport> restore(const std::filesystem::path& backup, const std::f
   const auto source = open_file_storage(backup, false);
   const auto target = source ? open_file_storage(to, true, options.file_mode) : source;
   if (target) return restore(**source, **target, options);
-  EventLog(options.logger, to.string())
-      .write_error(events::restore_failed, target.error(), backup.string());
+  detail::EventLog(options.logger, to.string())
+      .write_error(detail::events::restore_failed, target.error(), backup.string());
   return target.error();
 }
 

@@ -11,8 +11,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Takes `done` only on success. It may own the Log, so it must not be destroyed under the lock.
@@ -42,6 +41,7 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<void> Log::append_async(const Record& record, AppendOptions options, SubmitHandler done) {
   return append_async(std::span(&record, 1), options, std::move(done));
@@ -51,20 +51,23 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
                                SubmitHandler done) {
   Impl& log = *impl_;
   VARVE_TRY(log.check_writable());
-  VARVE_TRY_ASSIGN(AsyncAppends* const async, log.features.attach<AsyncAppends>(log));
+  VARVE_TRY_ASSIGN(detail::AsyncAppends* const async,
+                   log.features.attach<detail::AsyncAppends>(log));
   VARVE_TRY(async->start());
   // Otherwise this thread may be the one that has to make room: logs share their threads.
-  const bool waits = options.room_timeout.count() > 0 && thread_role() == ThreadRole::application &&
+  const bool waits = options.room_timeout.count() > 0 &&
+                     detail::thread_role() == detail::ThreadRole::application &&
                      log.core->options.background == Background::thread && !log.in_callback();
-  const Deadline deadline = waits ? deadline_after(options.room_timeout) : Deadline();
-  AsyncAppends::Requests request;
+  const detail::Deadline deadline =
+      waits ? detail::deadline_after(options.room_timeout) : detail::Deadline();
+  detail::AsyncAppends::Requests request;
   request.push_back({options.ack.value_or(log.replica ? Ack::quorum : Ack::disk),
                      std::chrono::steady_clock::now(), std::move(done),
                      options.compression ? std::optional(*options.compression) : std::nullopt,
                      options.expected_end, options.expected_epoch});
   const auto queued = log.encoder->with_measured(
       records, log.core->policies.compacts(),
-      [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
+      [&](const detail::MeasuredBatch& batch) -> Result<OffsetRange> {
         if (const Compression* how = log.encoder->compression_of(options))
           VARVE_TRY(log.encoder->check_compression(*how));
         VARVE_TRY(log.appender->check_open());
@@ -92,10 +95,10 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
       if (log.replica) return log.core->room.refusal();
       log.maintenance->trim_now();
     }
-    ThreadBuffer<EncodedFrames> buffer;
+    detail::ThreadBuffer<detail::EncodedFrames> buffer;
     VARVE_TRY_ASSIGN(const auto frames, log.encoder->wrap(*buffer, batches));
     return log.replica ? log.replica->submit(frames, expected_end, std::move(done))
-                       : submit_frames(log, frames, expected_end, ack, done);
+                       : detail::submit_frames(log, frames, expected_end, ack, done);
   };
   const bool is_replica = log.replica != nullptr;  // its handler may destroy the Log at once
   Result<void> started = start();
@@ -108,13 +111,13 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
 
 // It is queued as a submission without records at the log's end.
 Result<void> sync_async(Log& log, SyncHandler done) {
-  auto& impl = LogAccess::impl(log);
+  auto& impl = detail::LogAccess::impl(log);
   VARVE_TRY(impl.check_writable());
   if (impl.replica)
     return Error(Errc::invalid_argument,
                  "a replicated log syncs by itself; use Log::append_async instead of sync_async");
   impl.write_queued();
-  AsyncAppends::Requests request;  // it may own the Log, so it must outlive the lock
+  detail::AsyncAppends::Requests request;  // it may own the Log, so it must outlive the lock
   request.push_back({Ack::disk, std::chrono::steady_clock::now()});
   if (done)
     request.front().done = [done = std::move(done)](const Result<OffsetRange>& synced) {
@@ -122,7 +125,8 @@ Result<void> sync_async(Log& log, SyncHandler done) {
     };
   const std::lock_guard submitting(impl.control);
   VARVE_TRY(impl.appender->check_open());
-  VARVE_TRY_ASSIGN(AsyncAppends* const async, impl.features.attach<AsyncAppends>(impl));
+  VARVE_TRY_ASSIGN(detail::AsyncAppends* const async,
+                   impl.features.attach<detail::AsyncAppends>(impl));
   VARVE_TRY(async->start());
   return async->queue().add_sync({impl.core->marks.end.load()}, request);
 }

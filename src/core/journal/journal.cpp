@@ -18,8 +18,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 Result<void> check_journal_options(const JournalOptions& options) {
@@ -42,12 +41,13 @@ std::filesystem::path resolved_directory(const std::filesystem::path& path) {
 }
 
 }  // namespace
+}  // namespace detail
 
-struct Journal::Impl final : OpenJournal {
+struct Journal::Impl final : detail::OpenJournal {
   Impl(std::shared_ptr<StorageBackend> storage, JournalOptions options)
       : store(std::move(storage), std::move(options)) {}
 
-  bool here() const noexcept { return process == process_generation(); }
+  bool here() const noexcept { return process == detail::process_generation(); }
 
   [[gnu::cold]] Result<void> check_process() const override {
     if (here()) return {};
@@ -55,30 +55,32 @@ struct Journal::Impl final : OpenJournal {
                  "the Journal belongs to the parent process; open it again after fork()");
   }
 
-  [[gnu::cold]] std::optional<Result<void>> read(const StorageBackend& log, const JournalMark& mark,
-                                                 const FramesVisitor& visit) const override {
+  [[gnu::cold]] std::optional<Result<void>> read(
+      const StorageBackend& log, const detail::JournalMark& mark,
+      const detail::FramesVisitor& visit) const override {
     if (store.leases().renewals(mark.lease) >= mark.renewals) return store.read(mark.lease, visit);
-    if (path_between(log, store.storage()) != mark.path) return std::nullopt;
-    return Result<void>(unknown_lease());
+    if (detail::path_between(log, store.storage()) != mark.path) return std::nullopt;
+    return Result<void>(detail::unknown_lease());
   }
 
-  [[gnu::cold]] Result<Recovered> recover(StorageBackend& log, StorageLock& lock,
-                                          const Options& options) override {
-    VARVE_TRY_ASSIGN(const std::uint64_t lease, replay_journal(log, this));
-    VARVE_TRY(sync_before_release(store, log, lease));
-    VARVE_TRY_ASSIGN(Recovered recovered,
-                     recover_for_writing(log, options, store.may_resume(lease, log) ? lease : 0));
+  [[gnu::cold]] Result<detail::Recovered> recover(StorageBackend& log, StorageLock& lock,
+                                                  const Options& options) override {
+    VARVE_TRY_ASSIGN(const std::uint64_t lease, detail::replay_journal(log, this));
+    VARVE_TRY(detail::sync_before_release(store, log, lease));
+    VARVE_TRY_ASSIGN(
+        detail::Recovered recovered,
+        detail::recover_for_writing(log, options, store.may_resume(lease, log) ? lease : 0));
     lock.mark_recovered();
     if (recovered.manifest.journal.lease == 0)
-      release_leases_of(store, log, lease, MovedLease::release);
+      detail::release_leases_of(store, log, lease, detail::MovedLease::release);
     return recovered;
   }
 
-  [[gnu::cold]] std::unique_ptr<SharedSync> join(const std::shared_ptr<OpenJournal>& self,
-                                                 VersionSet& versions, FlushSource& source,
-                                                 std::mutex& mutex, FileFlusher& files) override {
-    return std::make_unique<JournalMember>(std::shared_ptr<SharedFlush>(self, &shared), versions,
-                                           source, mutex, files);
+  [[gnu::cold]] std::unique_ptr<detail::SharedSync> join(
+      const std::shared_ptr<detail::OpenJournal>& self, detail::VersionSet& versions,
+      detail::FlushSource& source, std::mutex& mutex, detail::FileFlusher& files) override {
+    return std::make_unique<detail::JournalMember>(
+        std::shared_ptr<detail::SharedFlush>(self, &shared), versions, source, mutex, files);
   }
 
   Result<void> write_back() {
@@ -105,58 +107,59 @@ struct Journal::Impl final : OpenJournal {
 
   Result<void> start() {
     due = std::chrono::steady_clock::now() + store.options().write_back_age;
-    VARVE_TRY(tasks.start(Work::maintain, [this](Deadline& next) {
+    VARVE_TRY(tasks.start(detail::Work::maintain, [this](detail::Deadline& next) {
       if (std::chrono::steady_clock::now() >= due || store.needs_write_back()) {
-        (void)guarded([&] { report(write_back()); });
+        (void)detail::guarded([&] { report(write_back()); });
         due = std::chrono::steady_clock::now() + store.options().write_back_age;
       }
       next = due;
     }));
-    tasks.wake(Work::maintain);
+    tasks.wake(detail::Work::maintain);
     return {};
   }
 
   // The store reports its own failure.
   void report(const Result<void>& written) const {
     if (written || written.error() == Errc::closed || written.error() == Errc::failed) return;
-    EventLog(store.options().logger.get(), store.storage().describe())
-        .write_error(events::background_failed, written.error());
+    detail::EventLog(store.options().logger.get(), store.storage().describe())
+        .write_error(detail::events::background_failed, written.error());
   }
 
-  std::vector<UnusedLease> vacated_leases() const {
+  std::vector<detail::UnusedLease> vacated_leases() const {
     auto leases = store.leases().unused(
-        [](std::uint64_t, const Lease& lease) { return !lease.frames.empty(); });
-    std::erase_if(leases, [&](const auto& lease) { return !is_vacated(store, lease); });
+        [](std::uint64_t, const detail::Lease& lease) { return !lease.frames.empty(); });
+    std::erase_if(leases, [&](const auto& lease) { return !detail::is_vacated(store, lease); });
     return leases;
   }
 
-  std::filesystem::path directory_of(const UnusedLease& lease) const {
-    return resolved_directory(std::filesystem::path(store.storage().describe()) / lease.path);
+  std::filesystem::path directory_of(const detail::UnusedLease& lease) const {
+    return detail::resolved_directory(std::filesystem::path(store.storage().describe()) /
+                                      lease.path);
   }
 
   // Not at opening, because most such leases go when their logs are opened.
   void warn_of_vacated_leases() {
     if (!store.options().logger) return;
-    for (const UnusedLease& lease : vacated_leases()) {
+    for (const detail::UnusedLease& lease : vacated_leases()) {
       if (!warned_of.insert(lease.id).second) continue;
-      EventLog(store.options().logger.get(), store.storage().describe())
-          .write(events::journal_keeps_records, directory_of(lease).string());
+      detail::EventLog(store.options().logger.get(), store.storage().describe())
+          .write(detail::events::journal_keeps_records, directory_of(lease).string());
     }
   }
 
-  JournalStore store;
-  SharedFlush shared{store, [this] { tasks.wake(Work::maintain); }};
-  const std::uint32_t process = process_generation();
+  detail::JournalStore store;
+  detail::SharedFlush shared{store, [this] { tasks.wake(detail::Work::maintain); }};
+  const std::uint32_t process = detail::process_generation();
   std::mutex writing_back;
   std::set<std::uint64_t> warned_of;  // under writing_back
   std::atomic<bool> closed{false};
   std::chrono::steady_clock::time_point due{};
-  Tasks tasks{store.options().background};  // last, so that it ends first
+  detail::Tasks tasks{store.options().background};  // last, so that it ends first
 };
 
 Result<std::shared_ptr<Journal>> Journal::open(const std::filesystem::path& directory,
                                                JournalOptions options) {
-  VARVE_TRY(check_journal_options(options));
+  VARVE_TRY(detail::check_journal_options(options));
   VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, true, options.file_mode));
   return open(storage, std::move(options));
 }
@@ -164,16 +167,16 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::filesystem::path& dire
 Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBackend>& storage,
                                                JournalOptions options) {
   if (!storage) return Error(Errc::invalid_argument, "Journal::open: the storage is null");
-  VARVE_TRY(check_journal_options(options));
+  VARVE_TRY(detail::check_journal_options(options));
   auto impl = std::make_unique<Impl>(storage, std::move(options));
   const auto opened = impl->store.open();
   if (!opened && opened.error() == Errc::corrupt)
-    return advised(without_advice(opened.error()),
-                   "; run `varve salvage` on each log that does not open without "
-                   "this journal, and then delete the journal");
+    return detail::advised(detail::without_advice(opened.error()),
+                           "; run `varve salvage` on each log that does not open without "
+                           "this journal, and then delete the journal");
   if (!opened) return opened.error();
   VARVE_TRY(impl->start());
-  return own_shared(new Journal(std::move(impl)));
+  return detail::own_shared(new Journal(std::move(impl)));
 }
 
 Journal::Journal(std::unique_ptr<Impl> impl) noexcept
@@ -186,9 +189,9 @@ Journal::~Journal() {
     return;
   }
   if (impl_->tasks.runs_here())
-    dispose_later(impl_, [](Impl& journal) { (void)journal.close(); });
+    detail::dispose_later(impl_, [](Impl& journal) { (void)journal.close(); });
   else
-    (void)guarded([&] { (void)close(); });
+    (void)detail::guarded([&] { (void)close(); });
 }
 
 void Journal::flush() noexcept {
@@ -206,11 +209,11 @@ Result<void> Journal::release(StorageBackend& log) {
   VARVE_TRY(impl_->check_process());
   if (impl_->closed) return Errc::closed;
   // Without a readable manifest, the segments still identify the log.
-  const auto manifest = load_manifest(log);
+  const auto manifest = detail::load_manifest(log);
   std::optional<std::uint64_t> lease;
   if (manifest.has_value() && *manifest) lease = (*manifest)->journal.lease;
-  if (lease) VARVE_TRY(sync_before_release(impl_->store, log, *lease));
-  release_leases_of(impl_->store, log, lease, MovedLease::keep);
+  if (lease) VARVE_TRY(detail::sync_before_release(impl_->store, log, *lease));
+  detail::release_leases_of(impl_->store, log, lease, detail::MovedLease::keep);
   impl_->store.erase_next();
   VARVE_TRY(impl_->store.sync());  // also the release that closing the log has written
   if (!manifest.has_value()) return manifest.error();
@@ -229,7 +232,7 @@ Result<void> Journal::release_missing(const std::filesystem::path& directory) {
   VARVE_TRY(impl_->check_process());
   if (impl_->closed) return Errc::closed;
   auto leases = impl_->vacated_leases();
-  const std::filesystem::path wanted = resolved_directory(directory);
+  const std::filesystem::path wanted = detail::resolved_directory(directory);
   std::erase_if(leases, [&](const auto& lease) { return impl_->directory_of(lease) != wanted; });
   if (leases.empty())
     return Error(

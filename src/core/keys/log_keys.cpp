@@ -14,8 +14,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 Result<void> check_names_keys(const Options& options) {
@@ -117,6 +116,7 @@ Result<void> reencrypt_checkpoint(const LogImpl& log) {
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<void> detail::attach_keys(const LogAccess& writer) {
   LogCore& core = *writer.log.core;
@@ -130,27 +130,27 @@ Result<void> detail::attach_keys(const LogAccess& writer) {
 
 Result<std::vector<CipherKeyName>> Log::key_names() const {
   VARVE_TRY(impl_->check_open());
-  return load_key_markers(*impl_->core->storage);
+  return detail::load_key_markers(*impl_->core->storage);
 }
 
 Result<std::vector<KeyUsage>> Log::key_usage() const {
   VARVE_TRY(impl_->check_open());
-  VARVE_TRY(check_names_keys(impl_->core->options));
+  VARVE_TRY(detail::check_names_keys(impl_->core->options));
   impl_->show_queued();
-  return find_key_usage(impl_->core);
+  return detail::find_key_usage(impl_->core);
 }
 
 Result<void> Log::retire_key(std::uint32_t id) {
   VARVE_TRY(impl_->begin_change());
   const auto alive = impl_->in_use.lock();
   Impl& log = *impl_;
-  VARVE_TRY(check_retirable(log, id));
-  VARVE_TRY_ASSIGN(const auto all, find_key_usage(log.core));
+  VARVE_TRY(detail::check_retirable(log, id));
+  VARVE_TRY_ASSIGN(const auto all, detail::find_key_usage(log.core));
   for (const KeyUsage& usage : all) {
     if (usage.key.id != id) continue;
     if (usage.values) VARVE_TRY(impl_->renew_values());
-    if (usage.checkpoint) VARVE_TRY(reencrypt_checkpoint(log));
-    if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(reencrypt(log, usage)));
+    if (usage.checkpoint) VARVE_TRY(detail::reencrypt_checkpoint(log));
+    if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(detail::reencrypt(log, usage)));
   }
   // Deleted records may have that key too.
   log.core->segments.forget_below(offset_max.value);  // a mapped file is not shortened

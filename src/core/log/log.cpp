@@ -22,8 +22,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Looks for news as far as that can be done; what is known stays true.
@@ -38,6 +37,7 @@ Result<void> in_time(const Result<bool>& came) {
 }
 
 }  // namespace
+}  // namespace detail
 
 // ---- durability and maintenance ----------------------------------------------------------------
 
@@ -48,23 +48,26 @@ Result<void> Log::sync() {
 
 Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout) const {
   if (!impl_->here()) return impl_->check_open().error();  // it might flush
-  LogCore& core = *impl_->core;
-  const Deadline deadline = deadline_after(timeout);
+  detail::LogCore& core = *impl_->core;
+  const detail::Deadline deadline = detail::deadline_after(timeout);
   if (timeout > timeout.zero()) impl_->write_queued();
-  if (ack == Ack::os) return in_time(wait_visible(core, offset.value, Visible::appended, deadline));
+  if (ack == Ack::os)
+    return detail::in_time(detail::wait_visible(core, offset.value, Visible::appended, deadline));
   if (ack == Ack::quorum && core.replicated)
-    return in_time(wait_visible(core, offset.value, Visible::committed, deadline));
+    return detail::in_time(detail::wait_visible(core, offset.value, Visible::committed, deadline));
   const bool only_looks = timeout <= timeout.zero();  // a flush may take any time
-  if (!impl_->appender || only_looks) return in_time(wait_durable(core, offset.value, deadline));
+  if (!impl_->appender || only_looks)
+    return detail::in_time(detail::wait_durable(core, offset.value, deadline));
   const std::uint64_t end =
       std::max(offset.value + 1, offset.value);  // of the greatest number: itself
-  return in_time(impl_->report_failure(impl_->appender->flusher().wait_durable(end, deadline)));
+  return detail::in_time(
+      impl_->report_failure(impl_->appender->flusher().wait_durable(end, deadline)));
 }
 
 Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
   if (timeout > timeout.zero()) impl_->write_queued();
-  return in_time(
-      wait_visible(*impl_->core, offset.value, Visible::committed, deadline_after(timeout)));
+  return detail::in_time(detail::wait_visible(*impl_->core, offset.value, Visible::committed,
+                                              detail::deadline_after(timeout)));
 }
 
 Result<void> Log::truncate_prefix(Offset new_start) {
@@ -80,7 +83,7 @@ Result<void> Log::truncate_suffix(Offset new_end) {
         Errc::invalid_argument,
         "cannot truncate the suffix of a replicated log; its replicator decides where it ends");
   auto truncated = impl_->report_failure(impl_->editor->truncate_suffix(new_end));
-  return truncated ? truncated : in_log(*impl_->core->storage, truncated.error());
+  return truncated ? truncated : detail::in_log(*impl_->core->storage, truncated.error());
 }
 
 Result<Offset> Log::roll() {
@@ -100,15 +103,15 @@ Result<SnapshotReport> Log::snapshot(const std::filesystem::path& directory,
   VARVE_TRY(impl_->check_open());
   const auto to = open_file_storage(directory, true, options.file_mode);
   if (to) return snapshot(**to, options);
-  const LogCore& core = *impl_->core;
-  EventLog(options.logger != nullptr ? options.logger : core.options.logger.get(),
-           core.storage->describe())
-      .write_error(events::snapshot_failed, to.error(), directory.string());
+  const detail::LogCore& core = *impl_->core;
+  detail::EventLog(options.logger != nullptr ? options.logger : core.options.logger.get(),
+                   core.storage->describe())
+      .write_error(detail::events::snapshot_failed, to.error(), directory.string());
   return to.error();
 }
 
 Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& options) const {
-  const std::shared_ptr<LogCore>& core = impl_->core;
+  const std::shared_ptr<detail::LogCore>& core = impl_->core;
   std::unique_ptr<Pin::Impl> kept;
   VARVE_TRY(impl_->check_open());
   VARVE_TRY(impl_->await_queued());
@@ -116,16 +119,17 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   if (how.logger == nullptr) how.logger = core->options.logger.get();
   if (impl_->appender) {
     // Not every storage can tell that it has a writer.
-    if (!how.time_percent) how.time_percent = time_percent_beside_writer;
+    if (!how.time_percent) how.time_percent = detail::time_percent_beside_writer;
     kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
                                        /*is_snapshot=*/true);
     if (auto ready = impl_->prepare_snapshot(); !ready) {
-      EventLog(how.logger, core->storage->describe())
-          .write_error(events::snapshot_failed, ready.error(), to.describe());
+      detail::EventLog(how.logger, core->storage->describe())
+          .write_error(detail::events::snapshot_failed, ready.error(), to.describe());
       return ready.error();
     }
   }
-  if (impl_->journal_damage) return in_log(*core->storage, journal_refusal(*impl_->journal_damage));
+  if (impl_->journal_damage)
+    return detail::in_log(*core->storage, detail::journal_refusal(*impl_->journal_damage));
   return detail::snapshot(*core->storage, to, how, core->locks.backup, core->options);
 }
 
@@ -135,7 +139,7 @@ Result<void> Log::Impl::prepare_snapshot() const {
   // What is not recorded as sealed is copied: where that is for want of room here, there may be
   // some in `to`.
   auto recorded = report_failure(editor->sealer.seal_rolled());
-  if (!recorded && !is_transient(recorded.error())) return recorded;
+  if (!recorded && !detail::is_transient(recorded.error())) return recorded;
   return {};
 }
 
@@ -145,13 +149,14 @@ Result<void> Log::tick() {
   log.core->segments.close_idle(std::numeric_limits<std::size_t>::max());
   if (!log.appender) return {};
   const auto alive = log.in_use.lock();  // a handler may destroy this Log
-  (void)log.features.tick(Slot::async);
+  (void)log.features.tick(detail::Slot::async);
   if (log.core->closed.load()) return {};
-  Deadline ignored;
+  detail::Deadline ignored;
   auto prepared = log.maintenance->prepare();
   auto done = log.maintenance->run(ignored);
   log.editor->reclaimer.free_some(ignored);
-  if (auto compacted = log.features.tick(Slot::compaction); done) done = std::move(compacted);
+  if (auto compacted = log.features.tick(detail::Slot::compaction); done)
+    done = std::move(compacted);
   return log.report_failure(prepared ? std::move(done) : std::move(prepared));
 }
 
@@ -179,7 +184,7 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
   if (options.pin) {
     VARVE_TRY_ASSIGN(kept, pin(from));
   }
-  refresh(*impl_->core);
+  detail::refresh(*impl_->core);
   VARVE_TRY(impl_->check_in_range(from));
   auto subscription =
       std::make_unique<Subscription::Impl>(impl_->core, reader(from, {.visible = options.visible}),
@@ -195,9 +200,9 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   if (options.skip_lost)
     return Error(Errc::invalid_argument,
                  "Log::replay: SubscribeOptions::skip_lost would leave the state incomplete");
-  const std::shared_ptr<LogCore>& core = impl_->core;
+  const std::shared_ptr<detail::LogCore>& core = impl_->core;
   VARVE_TRY(impl_->await_queued(from));
-  refresh(*core);
+  detail::refresh(*core);
   if (from == Offset{0} && !core->checkpoint.get()) from = replay_start(*this);
   std::optional<Pin> kept;
   if (options.pin)
@@ -214,36 +219,36 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
 
 Result<Watch> Log::watch(Offset offset, WatchHandler ready, Visible visible) const {
   VARVE_TRY(impl_->check_open());
-  return start_watch(impl_->core, {offset.value, visible, std::nullopt, std::move(ready)});
+  return detail::start_watch(impl_->core, {offset.value, visible, std::nullopt, std::move(ready)});
 }
 
 Result<Watch> Log::watch_room(WatchHandler ready) const {
   VARVE_TRY(impl_->check_writable());
   impl_->watch_disk();
-  return start_watch(impl_->core, {.ready = std::move(ready), .for_room = true});
+  return detail::start_watch(impl_->core, {.ready = std::move(ready), .for_room = true});
 }
 
 // ---- looking at it -----------------------------------------------------------------------------
 
 Offset Log::start_offset() const noexcept {
-  refresh(*impl_->core);
+  detail::refresh(*impl_->core);
   return {impl_->core->marks.start.load(std::memory_order_acquire)};
 }
 
 Offset Log::end_offset() const noexcept {
   impl_->show_queued();
-  refresh(*impl_->core);
+  detail::refresh(*impl_->core);
   return {impl_->core->visible_end(Visible::appended)};
 }
 
 Offset Log::durable_offset() const noexcept {
-  refresh(*impl_->core);
+  detail::refresh(*impl_->core);
   return {impl_->core->marks.durable.load(std::memory_order_acquire)};
 }
 
 Offset Log::high_watermark() const noexcept {
   impl_->show_queued();
-  refresh(*impl_->core);
+  detail::refresh(*impl_->core);
   return {impl_->core->visible_end(Visible::committed)};
 }
 
@@ -265,7 +270,7 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
     return Error(
         Errc::read_only,
         "a read-only replica has no read barrier; call Log::read_barrier in the leader's process");
-  const Deadline deadline = deadline_after(timeout);
+  const detail::Deadline deadline = detail::deadline_after(timeout);
   VARVE_TRY(impl_->await_queued(Impl::all_records, Visible::committed, deadline));
   if (deadline)
     timeout =
@@ -275,13 +280,13 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
 
 std::vector<SegmentInfo> Log::segments() const {
   impl_->show_queued();
-  refresh(*impl_->core);
-  return list_segments(*impl_->core, impl_->follower.get());
+  detail::refresh(*impl_->core);
+  return detail::list_segments(*impl_->core, impl_->follower.get());
 }
 
 Metrics Log::metrics() const noexcept {
-  refresh(*impl_->core);
-  return collect_metrics(*impl_->core, impl_->follower.get());
+  detail::refresh(*impl_->core);
+  return detail::collect_metrics(*impl_->core, impl_->follower.get());
 }
 
 const RecoveryReport& Log::recovery() const& noexcept { return impl_->report; }

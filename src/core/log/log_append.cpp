@@ -8,8 +8,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 Result<Offset> first_offset_of(const Result<OffsetRange>& range) {
   if (!range) [[unlikely]]
@@ -49,11 +48,12 @@ class RoomPauses {
   std::chrono::milliseconds pause_{1};
 };
 }  // namespace
+}  // namespace detail
 
 Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
                                           const AppendOptions& options, bool held) {
   return encoder->with_measured(
-      records, core->policies.compacts(), [&](const MeasuredBatch& batch) {
+      records, core->policies.compacts(), [&](const detail::MeasuredBatch& batch) {
         return replica ? replica->append(batch, options) : appender->append(batch, options, held);
       });
 }
@@ -72,15 +72,15 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records, const App
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
-      log.queued.load(std::memory_order_acquire) == 0 && log.here() && !is_conditional(options) &&
-      (record.key || !log.core->policies.compacts())) {
+      log.queued.load(std::memory_order_acquire) == 0 && log.here() &&
+      !detail::is_conditional(options) && (record.key || !log.core->policies.compacts())) {
     Offset offset;
     const auto joined = log.appender->try_join(record, offset);
     if (!joined.has_value()) [[unlikely]]
-      return first_offset_of(log.settle_failed(joined.error(), {&record, 1}, options));
+      return detail::first_offset_of(log.settle_failed(joined.error(), {&record, 1}, options));
     if (*joined) return offset;
   }
-  return first_offset_of(append(std::span(&record, 1), options));
+  return detail::first_offset_of(append(std::span(&record, 1), options));
 }
 
 Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
@@ -89,8 +89,8 @@ Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions o
 }
 
 Result<void> Log::Impl::await_room(std::span<const Record> records,
-                                   const Deadline& deadline) const {
-  for (RoomPauses pauses(core->room, deadline);;) {
+                                   const detail::Deadline& deadline) const {
+  for (detail::RoomPauses pauses(core->room, deadline);;) {
     VARVE_TRY(appender->check_open());
     if (!refuses(records) || maintenance->trim_now() || !refuses(records)) return {};
     if (!pauses.pause([&] { return refuses(records); })) return core->room.refusal();
@@ -98,17 +98,17 @@ Result<void> Log::Impl::await_room(std::span<const Record> records,
 }
 
 Result<void> Log::Impl::await_room_to_queue(std::span<const Record> records,
-                                            const Deadline& deadline) const {
-  Room& room = core->room;
+                                            const detail::Deadline& deadline) const {
+  detail::Room& room = core->room;
   const auto lacks_disk = [&] {
     if (!room.is_disk_full()) return false;
     if (replica) return true;
     // The disk may have refused a larger append than this one.
-    const auto reserved = appender->reserve_append(measured_bytes(records));
+    const auto reserved = appender->reserve_append(detail::measured_bytes(records));
     return !reserved && reserved.error() == Errc::no_space;
   };
   watch_disk();
-  for (RoomPauses pauses(room, deadline);;) {
+  for (detail::RoomPauses pauses(room, deadline);;) {
     VARVE_TRY(await_room(records, deadline));
     const bool no_space = lacks_disk();
     if (!no_space && !room.is_queue_full()) return {};
@@ -125,8 +125,8 @@ Result<void> Log::Impl::await_room_to_queue(std::span<const Record> records,
 Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              std::span<const Record> records,
                                              const AppendOptions& options, bool held) {
-  const Deadline deadline = deadline_after(options.room_timeout);
-  RoomPauses pauses(core->room, deadline);
+  const detail::Deadline deadline = detail::deadline_after(options.room_timeout);
+  detail::RoomPauses pauses(core->room, deadline);
   for (bool made_room = false; !failed; failed = try_append(records, options, held)) {
     if (failed.error() == Errc::full && !replica) {
       const auto room = await_room(records, deadline);
@@ -142,7 +142,8 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
         continue;
       }
     }
-    note_refused(failed.error(), failed.error() == Errc::no_space ? measured_bytes(records) : 0);
+    note_refused(failed.error(),
+                 failed.error() == Errc::no_space ? detail::measured_bytes(records) : 0);
     break;
   }
   return report_failure(std::move(failed));
@@ -163,7 +164,7 @@ void Log::Impl::note_refused(const Error& error, std::uint64_t bytes) {
 void Log::Impl::note_full() {
   const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
   if (full_at.exchange(end) != end)
-    core->events.write(events::log_full, Offset{core->marks.start.load()},
+    core->events.write(detail::events::log_full, Offset{core->marks.start.load()},
                        core->options.log_bytes_max);
 }
 

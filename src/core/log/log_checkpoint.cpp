@@ -11,8 +11,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // The file of one checkpoint, from before it is written until the manifest has decided about it.
@@ -50,58 +49,61 @@ Result<void> write_state(CheckpointOutput& output, const Cipher* cipher, const S
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
                                        const CheckpointOptions& options) {
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
-  LogCore& core = *impl_->core;
+  detail::LogCore& core = *impl_->core;
   if (!save) return Error(Errc::invalid_argument, "Log::checkpoint: the handler is empty");
   if (impl_->replica && !core.options.replicator->supports_checkpoints())
     return Error(Errc::invalid_argument, "the replicator of this log does not support checkpoints");
   const auto begin = std::chrono::steady_clock::now();
   const std::uint64_t truncations = core.truncations.completed();
-  const auto check = [&] { return check_checkpoint_offset(core, offset, truncations); };
+  const auto check = [&] { return detail::check_checkpoint_offset(core, offset, truncations); };
   VARVE_TRY(impl_->report_failure(check()));
-  VARVE_TRY(check_checkpoint_keeps(core, offset, options.keep_from.value_or(offset)));
+  VARVE_TRY(detail::check_checkpoint_keeps(core, offset, options.keep_from.value_or(offset)));
 
   VARVE_TRY(impl_->encoder->check_cipher());
-  const CheckpointMeta like{
+  const detail::CheckpointMeta like{
       .offset = offset.value,
-      .time_ms = now_ms(core.options.environment.get(), Precision::exact),
+      .time_ms = detail::now_ms(core.options.environment.get(), detail::Precision::exact),
       .trim_offset = std::min(offset, options.keep_from.value_or(offset)).value};
-  VARVE_TRY_ASSIGN(const CheckpointMeta meta,
-                   impl_->write_checkpoint(like, encrypting(core.options.cipher), save, check));
-  core.events.write(events::checkpoint_stored, offset, meta.bytes,
+  VARVE_TRY_ASSIGN(
+      const detail::CheckpointMeta meta,
+      impl_->write_checkpoint(like, detail::encrypting(core.options.cipher), save, check));
+  core.events.write(detail::events::checkpoint_stored, offset, meta.bytes,
                     std::chrono::steady_clock::now() - begin);
   return meta.info();
 }
 
 // Stores a checkpoint with the offsets and the time of `like`. `cipher` may be null.
-Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, const Cipher* cipher,
-                                                   const SaveHandler& save,
-                                                   const PrefixTrimmer::Check& check) const {
-  const std::uint64_t id =
-      checkpoint_id(random_bits(core->options.environment.get()), cipher != nullptr);
-  CheckpointSpace space(*core, {id, like.offset});
-  CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
-                          &core->closed);
+Result<detail::CheckpointMeta> Log::Impl::write_checkpoint(
+    const detail::CheckpointMeta& like, const Cipher* cipher, const SaveHandler& save,
+    const detail::PrefixTrimmer::Check& check) const {
+  const std::uint64_t id = detail::checkpoint_id(
+      detail::random_bits(core->options.environment.get()), cipher != nullptr);
+  detail::CheckpointSpace space(*core, {id, like.offset});
+  detail::CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
+                                  &core->closed);
   output.keep();
   if (space.is_lent()) output.overwrite_file();
-  Result<void> saved = write_state(output, cipher, save);
+  Result<void> saved = detail::write_state(output, cipher, save);
   space.end_loan();
   if (saved) saved = output.finish();
   if (!saved && saved.error() == Errc::no_space)
-    return advised(without_advice(saved.error()),
-                   "; free disk space for this checkpoint, and keep more for later ones with "
-                   "Options::checkpoint_reserve_bytes");
+    return detail::advised(
+        detail::without_advice(saved.error()),
+        "; free disk space for this checkpoint, and keep more for later ones with "
+        "Options::checkpoint_reserve_bytes");
   if (!saved) return saved.error();
-  CheckpointMeta meta = output.meta();
+  detail::CheckpointMeta meta = output.meta();
   meta.trim_offset = like.trim_offset;
 
   space.offer();
   const auto stored = report_failure(editor->store_checkpoint(meta, check));
   if (stored) return meta;
-  return in_log(*core->storage, stored.error());
+  return detail::in_log(*core->storage, stored.error());
 }
 
 Result<CheckpointInfo> Log::checkpoint(Offset offset, Bytes state,
@@ -112,7 +114,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, Bytes state,
 
 Result<std::optional<CheckpointReader>> Log::last_checkpoint() const {
   VARVE_TRY(impl_->check_open());
-  return read_checkpoint(impl_->core);
+  return detail::read_checkpoint(impl_->core);
 }
 
 Result<void> Log::remove_checkpoint() {

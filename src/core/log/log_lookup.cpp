@@ -15,8 +15,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Collects TimeMarks while a search reads a segment from one of them on.
@@ -146,15 +145,16 @@ class TimeSearch {
 };
 
 }  // namespace
+}  // namespace detail
 
 Result<Offset> Log::find(Timestamp time) const {
   impl_->show_queued();
-  LogCore& core = *impl_->core;
+  detail::LogCore& core = *impl_->core;
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;;) {
     const std::uint64_t version = core.current.list_number();
     const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
-    auto found = TimeSearch(*this, core, time).run();
+    auto found = detail::TimeSearch(*this, core, time).run();
     if (found) return found;
     // The records that were searched may have been truncated or replaced meanwhile.
     if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
@@ -162,8 +162,8 @@ Result<Offset> Log::find(Timestamp time) const {
     // Truncation may overtake the search any number of times, and that is never an error.
     if (truncated && found.error() == Errc::offset_out_of_range) continue;
     const bool changed = truncated || core.current.list_number() != version;
-    if (!changed || attempt++ == attempts_beside_writer)
-      return in_log(*core.storage, found.error());
+    if (!changed || attempt++ == detail::attempts_beside_writer)
+      return detail::in_log(*core.storage, found.error());
   }
 }
 

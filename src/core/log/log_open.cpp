@@ -25,8 +25,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 Error bad_option(std::string what) { return {Errc::invalid_argument, std::move(what)}; }
@@ -136,51 +135,54 @@ Result<void> start_threads(Tasks& tasks) {
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
   const bool create = options.create && options.access == Access::read_write;
-  derive_options(options);
-  auto checked = check(options);
-  if (checked) await_creation(options, [&] { return open_file_storage(directory, false); });
+  detail::derive_options(options);
+  auto checked = detail::check(options);
+  if (checked) detail::await_creation(options, [&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
                          : std::move(checked).error();
   if (storage) return open(*std::move(storage), std::move(options));
-  EventLog(options.logger.get(), directory.string())
-      .write_error(events::open_failed, storage.error());
+  detail::EventLog(options.logger.get(), directory.string())
+      .write_error(detail::events::open_failed, storage.error());
   return storage.error();
 }
 
 Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) {
-  if (!storage) return bad_option("Log::open: the storage is null");
+  if (!storage) return detail::bad_option("Log::open: the storage is null");
   const std::shared_ptr<Logger> logger = options.logger;
   const bool is_replica = options.replicator != nullptr;
   auto impl = Impl::open(storage, std::move(options));
   if (!impl) {
-    const Error error = in_log(*storage, is_replica ? for_replica(impl.error()) : impl.error());
-    EventLog(logger.get(), storage->describe()).write_error(events::open_failed, error);
+    const Error error =
+        detail::in_log(*storage, is_replica ? detail::for_replica(impl.error()) : impl.error());
+    detail::EventLog(logger.get(), storage->describe())
+        .write_error(detail::events::open_failed, error);
     return error;
   }
-  const LogCore& core = *(**impl).core;
+  const detail::LogCore& core = *(**impl).core;
   const RecoveryReport& report = (**impl).report;
   core.tell([&](Observer& watching) { watching.on_recovered(report); });
   const bool writes = core.options.access == Access::read_write;
-  core.events.write(events::opened, writes ? "read_write" : "read_only",
+  core.events.write(detail::events::opened, writes ? "read_write" : "read_only",
                     Offset{core.marks.start.load()}, Offset{core.marks.end.load()}, report.segments,
                     report.took);
-  warn_if_sigbus_handler_replaced(core.events);
+  detail::warn_if_sigbus_handler_replaced(core.events);
   return Log(*std::move(impl));
 }
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
                                                    Options options) {
-  derive_options(options);
-  VARVE_TRY(check(options));
-  await_creation(options, [&] { return storage; });
+  detail::derive_options(options);
+  VARVE_TRY(detail::check(options));
+  detail::await_creation(options, [&] { return storage; });
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
   // Taken out of the options, which a Reader may keep long after the log is closed. So only this
   // function reads Options::journal.
-  std::shared_ptr<OpenJournal> journal;
+  std::shared_ptr<detail::OpenJournal> journal;
   if (const auto owner = std::exchange(options.journal, nullptr))
     journal = {owner, owner->for_logs_};
   if (journal) VARVE_TRY(journal->check_process());
@@ -194,49 +196,57 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 }
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
-                                    const std::shared_ptr<OpenJournal>& journal) {
-  VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
+                                    const std::shared_ptr<detail::OpenJournal>& journal) {
+  VARVE_TRY(detail::check_place(*storage, options));  // a lock is a file, too
   auto locked = storage->lock();
-  if (!locked && locked.error() == Errc::locked && await_disposals()) locked = storage->lock();
+  if (!locked && locked.error() == Errc::locked && detail::await_disposals())
+    locked = storage->lock();
   VARVE_TRY_ASSIGN(lock, std::move(locked));
   // A waiting reader may set its pin as soon as the manifest exists.
-  if (options.reader_pins && !storage->stat(manifest_name))
-    VARVE_TRY(create_readers_file(*storage));
-  VARVE_TRY(settle_manifest(*storage));
-  VARVE_TRY_ASSIGN(Recovered recovered, journal ? journal->recover(*storage, *lock, options)
-                                                : recover_alone(*storage, *lock, options));
+  if (options.reader_pins && !storage->stat(detail::manifest_name))
+    VARVE_TRY(detail::create_readers_file(*storage));
+  VARVE_TRY(detail::settle_manifest(*storage));
+  VARVE_TRY_ASSIGN(detail::Recovered recovered,
+                   journal ? journal->recover(*storage, *lock, options)
+                           : detail::recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
-  core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  core = detail::new_shared<detail::LogCore>(std::move(storage), recovered.manifest.log,
+                                             std::move(options));
   core->tasks.keep_alive(in_use);
 
-  std::shared_ptr<SegmentWriter> active;
+  std::shared_ptr<detail::SegmentWriter> active;
   if (recovered.active) {
-    TailSegment& tail = *recovered.active;
-    VARVE_TRY_ASSIGN(active, SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index,
+    detail::TailSegment& tail = *recovered.active;
+    VARVE_TRY_ASSIGN(active,
+                     detail::SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index,
                                                    core->options.reserve_bytes));
   }
-  const auto view = active ? new_shared<ActiveView>(view_of(active)) : nullptr;
-  core->current.publish(nullptr, new_shared<LogVersion>(LogVersion::of(recovered.manifest, view)),
-                        {recovered.end.next_offset, recovered.durable_offset});
+  const auto view =
+      active ? detail::new_shared<detail::ActiveView>(detail::view_of(active)) : nullptr;
+  core->current.publish(
+      nullptr,
+      detail::new_shared<detail::LogVersion>(detail::LogVersion::of(recovered.manifest, view)),
+      {recovered.end.next_offset, recovered.durable_offset});
   core->cleaned.store(recovered.manifest.cleaned_offset);
-  if (core->options.cipher) VARVE_TRY(LogAccess{*this}.attach(*core->options.cipher));
+  if (core->options.cipher) VARVE_TRY(detail::LogAccess{*this}.attach(*core->options.cipher));
 
   versions.emplace(*core, recovered.has_durable_names);
   const bool was_encrypted = recovered.manifest.encrypted;
-  const bool encrypts = encrypting(core->options.cipher) != nullptr;
+  const bool encrypts = detail::encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)
-    VARVE_TRY(
-        versions->commit(FactsEdit{.clean = recovered.manifest.clean, .encrypted = encrypts}));
+    VARVE_TRY(versions->commit(
+        detail::FactsEdit{.clean = recovered.manifest.clean, .encrypted = encrypts}));
   // Salvage cannot tell an application's own codec with that id from encryption.
-  const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
+  const bool has_own_codec =
+      detail::find_codec(core->options.codecs, detail::encrypted_codec) != nullptr;
   encoder.emplace(core->options,
                   /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
   if (core->options.replicator)  // before the appender reads the manifest's flags
-    VARVE_TRY(LogAccess{*this}.attach(*core->options.replicator));
-  appender = std::make_unique<Appender>(core, *versions, *encoder, recovered.end, std::move(active),
-                                        journal);
-  editor = std::make_unique<LogEditor>(*versions, *appender);
-  maintenance = std::make_unique<Maintenance>(*editor, features);
+    VARVE_TRY(detail::LogAccess{*this}.attach(*core->options.replicator));
+  appender = std::make_unique<detail::Appender>(core, *versions, *encoder, recovered.end,
+                                                std::move(active), journal);
+  editor = std::make_unique<detail::LogEditor>(*versions, *appender);
+  maintenance = std::make_unique<detail::Maintenance>(*editor, features);
   VARVE_TRY(editor->pins.recover());
   // The log must open on a full disk too, and damaged values are reported to those who use them.
   if (recovered.has_value_file && (core->options.cipher || !recovered.manifest.has_values) &&
@@ -245,8 +255,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (!recovered.was_idle) VARVE_TRY(versions->claim_room());
   // A copy may have holes, and the values may first be used when the disk is full.
   if (recovered.has_value_file && !recovered.was_idle)
-    if (const auto file = core->storage->stat(values_name))
-      (void)reserve_file(*core->storage, values_name, file->size);
+    if (const auto file = core->storage->stat(detail::values_name))
+      (void)detail::reserve_file(*core->storage, detail::values_name, file->size);
   editor->reclaimer.recover();
   maintenance->warn_of_clock_skew();
   VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
@@ -257,38 +267,38 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
 }
 
 Result<void> Log::Impl::start_tasks() {
-  Tasks& tasks = core->tasks;
+  detail::Tasks& tasks = core->tasks;
   if (core->options.compaction) VARVE_TRY(core->options.compaction->attach({*this}));
   if (!tasks.has_threads()) return {};
   core->segments.forget_below(offset_max.value);  // what opening has mapped got no timer
   add_close_idle();
   // What matters of their errors is told to the observer and to appends.
-  tasks.add(Work::prepare, [this](Deadline& next) {
+  tasks.add(detail::Work::prepare, [this](detail::Deadline& next) {
     (void)report_failure(maintenance->prepare());
     // Without a retry, an idle log would never learn that the failure has ended.
-    if (maintenance->cannot_prepare()) be_called_in(next, std::chrono::seconds(1));
+    if (maintenance->cannot_prepare()) detail::be_called_in(next, std::chrono::seconds(1));
   });
-  tasks.add(Work::maintain,
-            [this](Deadline& next) { (void)report_failure(maintenance->run(next)); });
-  tasks.add(Work::free_space, [this](Deadline& next) {
+  tasks.add(detail::Work::maintain,
+            [this](detail::Deadline& next) { (void)report_failure(maintenance->run(next)); });
+  tasks.add(detail::Work::free_space, [this](detail::Deadline& next) {
     editor->reclaimer.free_some(next);
     core->tell_failure();
   });
   write_out.emplace(*core, *appender);  // WritePolicy decides whether it gets work
   // For what has grown old since the log was open last, and what it did not get to remove then.
   const Options& options = core->options;
-  const bool is_due = forgets(options.retention) || options.delete_consumed ||
+  const bool is_due = detail::forgets(options.retention) || options.delete_consumed ||
                       core->policies.roll_age().count() != 0 || editor->trimmer.has_spent() ||
                       editor->trimmer.has_deferred();
   const bool syncs = options.sync.every_bytes != 0 || options.sync.every.count() > 0;
   // Otherwise the first work starts its thread. But a thread may inherit its creator's scheduling,
   // so an application that has chosen one for the opening thread gets the threads from that.
   if (is_due || syncs || replica || editor->reclaimer.has_work() ||
-      !platform::has_process_scheduling())
-    VARVE_TRY(start_threads(tasks));
-  tasks.wake(Work::compact);
+      !detail::platform::has_process_scheduling())
+    VARVE_TRY(detail::start_threads(tasks));
+  tasks.wake(detail::Work::compact);
   core->space.note();
-  if (is_due) tasks.wake(Work::maintain);
+  if (is_due) tasks.wake(detail::Work::maintain);
   return {};
 }
 
@@ -298,12 +308,12 @@ Result<void> Log::set_retention(const Retention& retention) {
   changed.retention = retention;
   changed.segment_bytes = impl_->core->options.segment_bytes;
   changed.log_bytes_max = impl_->core->options.log_bytes_max;
-  VARVE_TRY(check(changed));
+  VARVE_TRY(detail::check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
-  VARVE_TRY(start_threads(impl_->core->tasks));
+  VARVE_TRY(detail::start_threads(impl_->core->tasks));
   impl_->core->policies.set_retention(retention);
-  impl_->core->tasks.wake(Work::maintain);
+  impl_->core->tasks.wake(detail::Work::maintain);
   return {};
 }
 
@@ -313,27 +323,28 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   Options changed;
   changed.compaction = std::move(compaction);
   changed.replicator = impl_->core->options.replicator;
-  VARVE_TRY(check(changed));
+  VARVE_TRY(detail::check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());
-  VARVE_TRY(start_threads(impl_->core->tasks));
+  VARVE_TRY(detail::start_threads(impl_->core->tasks));
   if (changed.compaction) VARVE_TRY(changed.compaction->attach({*impl_}));
   impl_->core->policies.set_compaction(std::move(changed.compaction));
-  impl_->core->tasks.wake(Work::maintain);
-  impl_->core->tasks.wake(Work::compact);
+  impl_->core->tasks.wake(detail::Work::maintain);
+  impl_->core->tasks.wake(detail::Work::compact);
   return {};
 }
 
 Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options,
-                                    const OpenJournal* journal) {
-  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage, journal));
+                                    const detail::OpenJournal* journal) {
+  VARVE_TRY_ASSIGN(const detail::ReplayedView view, detail::ReplayedView::of(storage, journal));
   storage = view.storage;
   journal_damage = view.damage;
-  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_following(*storage, options));
+  VARVE_TRY_ASSIGN(detail::Recovered recovered, detail::recover_for_following(*storage, options));
   report = recovered.report;
   if (journal_damage) report.lost.push_back(*journal_damage);
-  core = new_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
-  follower = new_shared<Follower>(*core, view);
+  core = detail::new_shared<detail::LogCore>(std::move(storage), recovered.manifest.log,
+                                             std::move(options));
+  follower = detail::new_shared<detail::Follower>(*core, view);
   VARVE_TRY(follower->adopt(std::move(recovered)));
   core->refresher = follower;
   add_close_idle();
@@ -343,7 +354,7 @@ Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Opt
 // The timer of the segment cache. It is a task of its own, because maintenance opens segments and
 // would keep them from becoming idle. Most read-only logs read little, and never need the thread.
 void Log::Impl::add_close_idle() {
-  core->tasks.add(Work::close_idle, [this](Deadline& next) {
+  core->tasks.add(detail::Work::close_idle, [this](detail::Deadline& next) {
     next = follower ? follower->close_removed() : core->segments.close_idle();
   });
 }
@@ -353,39 +364,39 @@ Result<void> Log::Impl::close() {
   const auto alive = in_use.lock();
   const std::lock_guard one_by_one(closing);
   if (closed_with) return *closed_with;
-  const Runner::Scope closes(closer);
+  const detail::Runner::Scope closes(closer);
   if (follower) {
-    core->tasks.stop(Work::close_idle);
+    core->tasks.stop(detail::Work::close_idle);
     core->segments.close();
   }
   // May throw std::bad_alloc: then another call goes on.
   closed_with = appender ? close_writer() : Result<void>();
   core->closed.store(true);
   if (*closed_with)
-    core->events.write(events::closed, Offset{core->marks.end.load()});
+    core->events.write(detail::events::closed, Offset{core->marks.end.load()});
   else
-    core->events.write_error(events::close_failed, closed_with->error());
+    core->events.write_error(detail::events::close_failed, closed_with->error());
   return *closed_with;
 }
 
 // Nobody will try again: who still waits must hear of it.
 void Log::Impl::end() noexcept {
-  if (!guarded([&] { (void)close(); }))
+  if (!detail::guarded([&] { (void)close(); }))
     core->fail(std::make_error_code(std::errc::not_enough_memory));
 }
 
 Result<void> Log::Impl::close_writer() {
-  features.close(CloseStep::refuse);
-  features.close(CloseStep::drain);
+  features.close(detail::CloseStep::refuse);
+  features.close(detail::CloseStep::drain);
   editor->reclaimer.drain();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   { const std::lock_guard in_progress(values_mutex); }
   closed_within = in_callback();
   write_out.reset();
-  core->tasks.stop_before(Work::complete);
+  core->tasks.stop_before(detail::Work::complete);
   core->segments.close();  // Readers and Pins may keep the cache
-  features.close(CloseStep::finish);
+  features.close(detail::CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
   // Closing drops an empty last segment, which tells salvage where the one before it ends.
@@ -393,7 +404,7 @@ Result<void> Log::Impl::close_writer() {
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
   if (closed) closed = std::move(retired);
   editor->reclaimer.close();
-  if (SharedSync* const member = appender->flusher().member()) member->close();
+  if (detail::SharedSync* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
   if (!closed_within || (queue() != nullptr && queue()->handles_here())) lock.reset();
   return report_failure(std::move(closed));
@@ -404,8 +415,9 @@ void Log::Impl::destroy(std::unique_ptr<Impl>& impl) noexcept {
   // The copy that fork() made is left alone: the log and its threads are the parent's, and the
   // numbers of its descriptors may be others' by now.
   if (!impl || !impl->here()) return (void)impl.release();
-  if (impl->replica && !impl->core->closed.load() && thread_role() == ThreadRole::replicator)
-    return dispose_later(impl, [](Impl& log) { log.end(); });
+  if (impl->replica && !impl->core->closed.load() &&
+      detail::thread_role() == detail::ThreadRole::replicator)
+    return detail::dispose_later(impl, [](Impl& log) { log.end(); });
   const bool is_closing = impl->closes_here();
   if (!is_closing) impl->end();
   if (!impl || (!is_closing && !impl->closed_within)) return impl.reset();

@@ -14,8 +14,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 Result<void> check_has_positions(const LogImpl& log) {
@@ -27,44 +26,47 @@ Result<void> check_has_positions(const LogImpl& log) {
 }
 
 }  // namespace
+}  // namespace detail
 
-Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
-                                                      const NamedReaderOptions& options) {
+Result<detail::OpenedPosition> Log::Impl::open_local_position(std::string_view name,
+                                                              const NamedReaderOptions& options) {
   VARVE_TRY(editor ? report_failure(editor->pins.allow_readers())
-                   : check_readers_may_pin(*core->storage));
-  auto position = std::make_unique<LocalPosition>(core, name, options);
+                   : detail::check_readers_may_pin(*core->storage));
+  auto position = std::make_unique<detail::LocalPosition>(core, name, options);
   const Epoch epoch = core->known_epoch();
-  VARVE_TRY_ASSIGN(const PinList pins, list_pins(name));
-  if (const auto pin = find_named_pin(pins, name)) {
+  VARVE_TRY_ASSIGN(const detail::PinList pins, list_pins(name));
+  if (const auto pin = detail::find_named_pin(pins, name)) {
     VARVE_TRY(position->resume(*pin, epoch));
-    return OpenedPosition{std::move(position), pin->offset};
+    return detail::OpenedPosition{std::move(position), pin->offset};
   }
   for (int attempt = 1;; ++attempt) {  // retention may move the start meanwhile
     const Offset start = options.start.value_or(Offset{core->marks.start.load()});
     const auto stored = position->store(start, epoch);
-    if (stored) return OpenedPosition{std::move(position), start};
+    if (stored) return detail::OpenedPosition{std::move(position), start};
     if (options.start || stored.error() != Errc::offset_out_of_range ||
-        attempt == attempts_beside_writer)
+        attempt == detail::attempts_beside_writer)
       return stored.error();
     if (follower) VARVE_TRY(follower->refresh_structure());
   }
 }
 
 Result<void> Log::Impl::remove_local_position(std::string_view name) {
-  return editor ? report_failure(editor->pins.remove(name)) : remove_pin_as_reader(*core, name);
+  return editor ? report_failure(editor->pins.remove(name))
+                : detail::remove_pin_as_reader(*core, name);
 }
 
 Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions& options) {
   const auto open = [&](Impl& log) -> Result<Reader> {
     VARVE_TRY(log.check_open());
-    VARVE_TRY(check_pin_arguments(name, {options.expire_after}));
-    auto named = std::make_unique<ReaderName>();
+    VARVE_TRY(detail::check_pin_arguments(name, {options.expire_after}));
+    auto named = std::make_unique<detail::ReaderName>();
     VARVE_TRY_ASSIGN(named->lock, log.core->storage->lock_reader(name));
     if (log.follower) VARVE_TRY(log.follower->refresh_structure());
-    VARVE_TRY(check_has_positions(log));
+    VARVE_TRY(detail::check_has_positions(log));
     // Before the position is read, so that the Reader notices every later truncation.
     Reader opened = reader({}, {.visible = options.visible});
-    VARVE_TRY_ASSIGN(OpenedPosition found, log.replica ? log.replica->open_position(name, options)
+    VARVE_TRY_ASSIGN(detail::OpenedPosition found, log.replica
+                                                       ? log.replica->open_position(name, options)
                                                        : log.open_local_position(name, options));
     named->position = std::move(found.position);
     opened.impl_->name_ = std::move(named);
@@ -72,25 +74,25 @@ Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions&
     return opened;
   };
   auto opened = open(*impl_);
-  if (!opened) return in_log(*impl_->core->storage, opened.error());
+  if (!opened) return detail::in_log(*impl_->core->storage, opened.error());
   return opened;
 }
 
 Result<void> Log::remove_reader(std::string_view name) {
   const auto remove = [&](Impl& log) -> Result<void> {
     VARVE_TRY(log.check_open());
-    VARVE_TRY(check_pin_arguments(name, {}));
+    VARVE_TRY(detail::check_pin_arguments(name, {}));
     VARVE_TRY_ASSIGN(const auto unused, log.core->storage->lock_reader(name));
-    VARVE_TRY(check_has_positions(log));
+    VARVE_TRY(detail::check_has_positions(log));
     return log.replica ? log.core->options.replicator->remove_reader(name)
                        : log.remove_local_position(name);
   };
   auto removed = remove(*impl_);
-  return removed ? removed : in_log(*impl_->core->storage, removed.error());
+  return removed ? removed : detail::in_log(*impl_->core->storage, removed.error());
 }
 
 Result<std::vector<NamedPin>> Log::readers() const {
-  VARVE_TRY(check_has_positions(*impl_));
+  VARVE_TRY(detail::check_has_positions(*impl_));
   return impl_->replica ? impl_->replica->positions() : impl_->list_pins({});
 }
 

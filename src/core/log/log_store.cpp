@@ -8,10 +8,8 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
 Result<void> restart_at(Log& log, Offset offset) {
-  auto& impl = LogAccess::impl(log);
+  auto& impl = detail::LogAccess::impl(log);
   VARVE_TRY(impl.begin_change());
   if (impl.replica)
     return Error(Errc::invalid_argument,
@@ -21,10 +19,10 @@ Result<void> restart_at(Log& log, Offset offset) {
         Errc::offset_out_of_range,
         "cannot restart at offset " + std::to_string(offset.value) + "; the limit is 2^63");
   auto restarted = impl.report_failure(impl.editor->restart_at(offset));
-  return restarted ? restarted : in_log(*impl.core->storage, restarted.error());
+  return restarted ? restarted : detail::in_log(*impl.core->storage, restarted.error());
 }
 
-std::vector<SpaceUse> detail::disk_account(const Log& log) {
+std::vector<detail::SpaceUse> detail::disk_account(const Log& log) {
   return LogAccess::impl(log).core->space.account();
 }
 

@@ -11,8 +11,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 constexpr std::size_t value_name_bytes_max = 255;
@@ -88,11 +87,12 @@ Result<T> pick_values(const Log& log, const Pick& pick) {
 }
 
 }  // namespace
+}  // namespace detail
 
 // Lists the file in the manifest, and encrypts the values with the current key. So they never stay
 // in plain text, or keep a key in use that the records have outlived.
 Result<void> Log::Impl::renew_values() {
-  return with_values<void>(*this, [&](const auto& now) -> Result<void> {
+  return detail::with_values<void>(*this, [&](const auto& now) -> Result<void> {
     if (!now.file.exists()) return {};
     VARVE_TRY(now.list_file());
     if (!core->options.cipher) return {};
@@ -101,10 +101,10 @@ Result<void> Log::Impl::renew_values() {
   });
 }
 
-Result<void> Log::Impl::import_values(PackedValues packed) {
-  return with_values<void>(*this, [&](const auto& now) -> Result<void> {
+Result<void> Log::Impl::import_values(detail::PackedValues packed) {
+  return detail::with_values<void>(*this, [&](const auto& now) -> Result<void> {
     if (!packed.is_encrypted) {
-      VARVE_TRY_ASSIGN(ValueMap all, unpack_values(packed, nullptr));
+      VARVE_TRY_ASSIGN(ValueMap all, detail::unpack_values(packed, nullptr));
       return now.put(std::move(all));
     }
     unpacked_values.reset();
@@ -114,13 +114,13 @@ Result<void> Log::Impl::import_values(PackedValues packed) {
 }
 
 Result<void> store_value(Log& log, std::string_view name, std::optional<Bytes> value) {
-  auto& impl = LogAccess::impl(log);
+  auto& impl = detail::LogAccess::impl(log);
   VARVE_TRY(impl.check_writable());
-  if (name.empty() || name.size() > value_name_bytes_max)
+  if (name.empty() || name.size() > detail::value_name_bytes_max)
     return Error(Errc::invalid_argument, "the name of a value must have 1 to 255 bytes, not " +
                                              std::to_string(name.size()));
-  if (value) VARVE_TRY(check_values_size(value->size()));
-  return with_values<void>(impl, [&](const auto& values) -> Result<void> {
+  if (value) VARVE_TRY(detail::check_values_size(value->size()));
+  return detail::with_values<void>(impl, [&](const auto& values) -> Result<void> {
     VARVE_TRY(impl.encoder->check_cipher());
     VARVE_TRY_ASSIGN(const ValueMap* const all, values.get());
     ValueMap changed = *all;
@@ -133,14 +133,14 @@ Result<void> store_value(Log& log, std::string_view name, std::optional<Bytes> v
 }
 
 Result<std::optional<std::string>> load_value(const Log& log, std::string_view name) {
-  return pick_values<std::optional<std::string>>(log, [&](const ValueMap& values) {
+  return detail::pick_values<std::optional<std::string>>(log, [&](const ValueMap& values) {
     const auto found = values.find(name);
     return found == values.end() ? std::nullopt : std::optional(found->second);
   });
 }
 
 Result<ValueMap> load_values(const Log& log) {
-  return pick_values<ValueMap>(log, [](const ValueMap& values) { return values; });
+  return detail::pick_values<ValueMap>(log, [](const ValueMap& values) { return values; });
 }
 
 }  // namespace varve::inline v0

@@ -10,8 +10,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Applies the records from `next` to the high watermark, and moves `next` past them.
@@ -81,12 +80,13 @@ bool is_checkpoint_due(const Log& log, std::uint64_t bytes_min) {
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const RecordHandler& apply,
                           const ReplayOptions& options) {
   if (!restore || !apply) return Error(Errc::invalid_argument, "replay_now: a handler is empty");
-  VARVE_TRY(LogAccess::impl(log).check_open());
-  VARVE_TRY(LogAccess::impl(log).await_queued(options.from));
+  VARVE_TRY(detail::LogAccess::impl(log).check_open());
+  VARVE_TRY(detail::LogAccess::impl(log).await_queued(options.from));
   Offset next = options.from;
   for (std::optional<Error> overtaken;;) {
     VARVE_TRY_ASSIGN(auto checkpoint, log.last_checkpoint());
@@ -99,7 +99,7 @@ Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const R
       next = replay_start(log);
     }
     checkpoint.reset();  // a replaced file keeps its disk space while it is open
-    const auto applied = apply_records(log, next, apply, options);
+    const auto applied = detail::apply_records(log, next, apply, options);
     if (applied) return next;
     if (applied.error() != Errc::offset_out_of_range) return applied.error();
     overtaken = applied.error();
@@ -108,9 +108,9 @@ Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const R
 
 // Sequences count the frames since the log's creation, also deleted ones.
 Offset replay_start(const Log& log) noexcept {
-  const auto version = LogAccess::impl(log).core->current.get();
-  const SegmentList& list = *version->segments;
-  const ManifestFacts& facts = *version->facts;
+  const auto version = detail::LogAccess::impl(log).core->current.get();
+  const detail::SegmentList& list = *version->segments;
+  const detail::ManifestFacts& facts = *version->facts;
   const auto begins_at = [&](std::uint64_t offset, std::uint64_t sequence) {
     return Offset{!facts.replicated && sequence == 0 && offset == facts.start_offset ? offset : 0};
   };
@@ -127,7 +127,7 @@ Offset replay_start(const Log& log) noexcept {
 
 bool checkpoint_due(const Log& log, std::uint64_t bytes_min) noexcept {
   bool due = false;
-  (void)guarded([&] { due = is_checkpoint_due(log, bytes_min); });
+  (void)detail::guarded([&] { due = detail::is_checkpoint_due(log, bytes_min); });
   return due;
 }
 

@@ -17,8 +17,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-
+namespace detail {
 namespace {
 
 // Who opened the log since it was closed here may have replaced segments, or removed them: takes
@@ -67,8 +66,9 @@ struct SeekBackOnThrow {
 };
 
 }  // namespace
+}  // namespace detail
 
-Reader::Impl::Impl(std::shared_ptr<LogCore> core, Offset from, ReadOptions options)
+Reader::Impl::Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options)
     : core_(std::move(core)),
       options_(options),
       cursor_(core_->options.codecs, core_->options.cipher.get()) {
@@ -98,7 +98,8 @@ Error Reader::Impl::error_at_end(const Error& error) {
 Result<bool> Reader::Impl::see() {
   Result<void> refreshed;
   if (core_->refresher)
-    refreshed = refresh_for(*core_, next(), [&] { return core_->visible_end(options_.visible); });
+    refreshed =
+        detail::refresh_for(*core_, next(), [&] { return core_->visible_end(options_.visible); });
   const std::uint64_t committed = core_->marks.committed.load(std::memory_order_acquire);
   // The list after the mark: it then holds the segment of every offset below the mark.
   const std::uint64_t end = core_->visible_end(options_.visible);
@@ -126,13 +127,14 @@ Result<bool> Reader::Impl::is_readable() {
   return visible;
 }
 
-Result<bool> Reader::Impl::await(std::uint64_t offset, std::uint64_t seen, const Deadline& deadline,
+Result<bool> Reader::Impl::await(std::uint64_t offset, std::uint64_t seen,
+                                 const detail::Deadline& deadline,
                                  const std::atomic<bool>* given_up) const {
   for (;;) {
-    Deadline until = name_ ? name_->tend() : std::nullopt;
-    if (deadline) be_called_at(until, *deadline);
-    auto readable = wait_readable(*core_, offset, options_.visible, seen, until, given_up);
-    if (!readable.has_value() || *readable || until == deadline || is_set(given_up))
+    detail::Deadline until = name_ ? name_->tend() : std::nullopt;
+    if (deadline) detail::be_called_at(until, *deadline);
+    auto readable = detail::wait_readable(*core_, offset, options_.visible, seen, until, given_up);
+    if (!readable.has_value() || *readable || until == deadline || detail::is_set(given_up))
       return readable;
   }
 }
@@ -166,9 +168,10 @@ bool Reader::Impl::is_before_start() const noexcept {
 Error Reader::Impl::out_of_range() const {
   const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
   const std::uint64_t end = core_->marks.end.load(std::memory_order_acquire);
-  return range_error("offset " + std::to_string(next()) + " is not in [" + std::to_string(start) +
-                         ", " + std::to_string(end) + "); seek to an offset that the log holds",
-                     {{start}, {end}});
+  return detail::range_error("offset " + std::to_string(next()) + " is not in [" +
+                                 std::to_string(start) + ", " + std::to_string(end) +
+                                 "); seek to an offset that the log holds",
+                             {{start}, {end}});
 }
 
 Result<void> Reader::Impl::enter_segment() {
@@ -181,19 +184,20 @@ Result<void> Reader::Impl::enter_segment() {
 Result<void> Reader::Impl::open_segment() {
   // The list may now end below the limit, where a writer is at work. read() retries.
   if (truncated()) return Errc::offset_out_of_range;
-  if (const Segment& left = cursor_.segment(); left.file() && next() == left.meta().end_offset)
+  if (const detail::Segment& left = cursor_.segment();
+      left.file() && next() == left.meta().end_offset)
     core_->segments.finish_scan(left.meta());
   cursor_.close();
   if (list_->active && next() >= list_->active->segment.meta().base_offset)
-    return cursor_.open(Segment(list_->active->segment), version_);
-  const std::optional<SegmentMeta> meta = recent_.find(*list_, version_, next());
+    return cursor_.open(detail::Segment(list_->active->segment), version_);
+  const std::optional<detail::SegmentMeta> meta = recent_.find(*list_, version_, next());
   if (!meta) return lose_missing();
   auto opened = core_->segments.open(*meta, next());
   if (opened) return cursor_.open(*std::move(opened), version_);
 
   // The segment may have been replaced or deleted since the list was taken.
-  const Error error = missing_is_damage(opened.error(), meta->name());
-  if (error == Errc::corrupt) VARVE_TRY(look_again(*core_));
+  const Error error = detail::missing_is_damage(opened.error(), meta->name());
+  if (error == Errc::corrupt) VARVE_TRY(detail::look_again(*core_));
   const bool renewed = error == Errc::corrupt && update_list();
   if (is_before_start()) return out_of_range();
   if (renewed) return open_segment();
@@ -207,29 +211,29 @@ Error Reader::Impl::lose(const std::string& text, OffsetRange offsets) {
       std::to_string(offsets.end.value) +
       (core_->replicated ? ") are unreadable on this replica until another one supplies them"
                          : ") are lost");
-  const Error lost =
-      make_error(Errc::corrupt, text + consequence, {.consequence_bytes = consequence.size()});
+  const Error lost = detail::make_error(Errc::corrupt, text + consequence,
+                                        {.consequence_bytes = consequence.size()});
   core_->damaged_end.store(offsets.begin.value + 1, std::memory_order_relaxed);
   cursor_.frame().next = std::max(next(), offsets.end.value);
-  return advised(with_damage(lost, offsets),
-                 core_->replicated ? "" : "; restore a backup or run `varve salvage`",
-                 Advice::restore);
+  return detail::advised(detail::with_damage(lost, offsets),
+                         core_->replicated ? "" : "; restore a backup or run `varve salvage`",
+                         detail::Advice::restore);
 }
 
 // No segment holds next().
 Error Reader::Impl::lose_missing() {
-  const SegmentTable& sealed = list_->sealed;
-  const std::size_t before =
-      sealed.count_before([&](const SegmentMeta& meta) { return meta.base_offset <= next(); });
+  const detail::SegmentTable& sealed = list_->sealed;
+  const std::size_t before = sealed.count_before(
+      [&](const detail::SegmentMeta& meta) { return meta.base_offset <= next(); });
   if (before < sealed.size() || list_->active) {
-    const SegmentMeta after =
+    const detail::SegmentMeta after =
         before < sealed.size() ? sealed[before] : list_->active->segment.meta();
     return lose(after.name() + ": records before it are missing", {{next()}, {after.base_offset}});
   }
   const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
   if (next() < start || cursor_.at_limit()) return out_of_range();
   const Offset base{sealed.empty() ? start : sealed.back().end_offset};
-  return lose(segment_name(base) + ": it is missing, or cannot be read",
+  return lose(detail::segment_name(base) + ": it is missing, or cannot be read",
               {{next()}, {cursor_.limit()}});
 }
 
@@ -238,7 +242,7 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
   for (;;) {
     auto moved = advance();
     if (!moved.has_value()) {
-      const auto& lost = facts_of(moved.error()).damaged;
+      const auto& lost = detail::facts_of(moved.error()).damaged;
       return lost ? lose(moved.error().context(), *lost) : moved.error();
     }
     if (*moved) return moved;
@@ -271,7 +275,7 @@ auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
 }
 
 void Reader::Impl::set_error(const Error& error) {
-  error_ = in_log(*core_->storage, error);
+  error_ = detail::in_log(*core_->storage, error);
   // A mapping that has faulted stays unreadable, but the next call may succeed with a new one.
   if (cursor_.segment().file() && cursor_.segment().faulted()) cursor_.invalidate();
 }
@@ -284,7 +288,7 @@ bool Reader::Impl::are_kept_current(const Reader& reader) noexcept {
 }
 
 bool detail::are_kept_batches_current(const Reader& reader) noexcept {
-  return has_current_batches(reader);
+  return varve_has_current_batches(reader);
 }
 
 Result<void> Reader::Impl::check_copy(Reader& reader) {
@@ -295,7 +299,7 @@ Result<void> Reader::Impl::check_copy(Reader& reader) {
   return *self.error_;
 }
 
-Result<void> detail::check_copied_record(Reader& reader) { return check_copy_of(reader); }
+Result<void> detail::check_copied_record(Reader& reader) { return varve_check_copy_of(reader); }
 
 Reader::Reader(std::unique_ptr<Impl> impl) noexcept
     : impl_(std::move(impl)), cursor_(&impl_->cursor_.frame()) {}
@@ -311,7 +315,7 @@ Reader::~Reader() = default;
 bool Reader::go_on() {
   Impl& reader = *impl_;
   if (!reader.error_ && reader.cursor_.advance_in_frame()) return true;
-  SeekBackOnThrow back{*this, next_offset()};
+  detail::SeekBackOnThrow back{*this, next_offset()};
   const auto moved = reader.read([&] { return reader.cursor_.advance(); });
   if (moved.has_value()) {
     reader.error_.reset();
@@ -328,7 +332,7 @@ Result<std::optional<RecordView>> Reader::next() & {
   const Offset from = next_offset();
   if (advance()) return std::optional<RecordView>(record());
   if (!impl_->error_) return std::optional<RecordView>();
-  SeekBackOnThrow back{*this, from};
+  detail::SeekBackOnThrow back{*this, from};
   Result<std::optional<RecordView>> lost = *impl_->error_;
   impl_->note_reported();
   back.returned = true;
@@ -337,7 +341,7 @@ Result<std::optional<RecordView>> Reader::next() & {
 
 Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
   Impl& reader = *impl_;
-  SeekBackOnThrow back{*this, next_offset()};
+  detail::SeekBackOnThrow back{*this, next_offset()};
   auto batch = reader.read([&] { return reader.cursor_.advance_batch(verbatim); });
   if (batch.has_value()) {
     reader.error_.reset();
@@ -360,7 +364,7 @@ void Reader::keep_batch() {
 
 // An append never spans two frames, and becomes visible as a whole.
 bool Reader::at_batch_end() const noexcept {
-  const SegmentCursor& cursor = impl_->cursor_;
+  const detail::SegmentCursor& cursor = impl_->cursor_;
   return (impl_->next() == cursor.limit() && !impl_->at_until()) || cursor.frame().at_end();
 }
 
@@ -387,10 +391,10 @@ Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
   if (reader.at_until()) return false;
   const auto ready = reader.is_readable();
-  if (!ready.has_value()) return in_log(*reader.core_->storage, ready.error());
+  if (!ready.has_value()) return detail::in_log(*reader.core_->storage, ready.error());
   if (*ready) return true;
   if (reader.name_) reader.release_segment();
-  const Deadline deadline = deadline_after(timeout);
+  const detail::Deadline deadline = detail::deadline_after(timeout);
   for (;;) {
     auto readable = reader.await(reader.next(), reader.truncations_seen(), deadline);
     if (!reader.truncated()) return readable;

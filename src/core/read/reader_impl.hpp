@@ -42,8 +42,9 @@ struct ReaderName {
 };
 }  // namespace detail
 
-inline bool has_current_batches(const Reader& reader) noexcept;
-inline Result<void> check_copy_of(Reader& reader);
+// Friends of Reader::Impl cannot be in `detail`. The prefix keeps them from an application's names.
+inline bool varve_has_current_batches(const Reader& reader) noexcept;
+inline Result<void> varve_check_copy_of(Reader& reader);
 
 struct Reader::Impl {
   Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options);
@@ -67,10 +68,10 @@ struct Reader::Impl {
   static bool are_kept_current(const Reader& reader) noexcept;
   static Result<void> check_copy(Reader& reader);  // see detail::check_copied_record
   // For functions that cannot name this private class.
-  friend bool has_current_batches(const Reader& reader) noexcept {
+  friend bool varve_has_current_batches(const Reader& reader) noexcept {
     return are_kept_current(reader);
   }
-  friend Result<void> check_copy_of(Reader& reader) { return check_copy(reader); }
+  friend Result<void> varve_check_copy_of(Reader& reader) { return check_copy(reader); }
 
   // For a reader with a name.
   void note_caught_up() noexcept;

@@ -16,10 +16,7 @@
 
 namespace varve::inline v0 {
 
-using namespace detail;
-using std::chrono::milliseconds;
-using std::chrono::steady_clock;
-
+namespace detail {
 namespace {
 constexpr std::chrono::microseconds linger_min{10};
 constexpr std::chrono::microseconds linger_max{20'000};
@@ -50,8 +47,9 @@ Result<T> call_guarded([[maybe_unused]] Offset offset, Call call) {
 #endif
 }
 }  // namespace
+}  // namespace detail
 
-Subscription::Impl::Impl(std::shared_ptr<LogCore> of, Reader from, RecordHandler to,
+Subscription::Impl::Impl(std::shared_ptr<detail::LogCore> of, Reader from, RecordHandler to,
                          const SubscribeOptions& how, std::optional<Pin> kept)
     : next(from.next_offset().value),
       core_(std::move(of)),
@@ -63,7 +61,7 @@ Subscription::Impl::Impl(std::shared_ptr<LogCore> of, Reader from, RecordHandler
 Subscription::Impl::~Impl() { stop(); }
 
 Result<void> Subscription::Impl::start() {
-  VARVE_TRY_ASSIGN(thread_, ServiceThread::start("varve-subscribe", [this] { run(); }));
+  VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-subscribe", [this] { run(); }));
   return {};
 }
 
@@ -91,8 +89,8 @@ void Subscription::Impl::advance_to(std::uint64_t offset) noexcept {
   advanced_.notify_all();
 }
 
-Result<void> Subscription::Impl::catch_up(std::uint64_t end, milliseconds timeout) {
-  const Deadline deadline = deadline_after(timeout);
+Result<void> Subscription::Impl::catch_up(std::uint64_t end, std::chrono::milliseconds timeout) {
+  const detail::Deadline deadline = detail::deadline_after(timeout);
   const auto is_reached = [&] { return has_state_.load() && next.load() >= end; };
   const auto refusal = [&](Errc code, const char* what) {
     return Error(code, "the subscription is at offset " + std::to_string(next.load()) + what);
@@ -106,14 +104,15 @@ Result<void> Subscription::Impl::catch_up(std::uint64_t end, milliseconds timeou
     }
     if (runs_here())
       return refusal(Errc::invalid_argument, "; its handler cannot wait for a later record");
-    if (deadline && steady_clock::now() >= *deadline)
+    if (deadline && std::chrono::steady_clock::now() >= *deadline)
       return refusal(Errc::timed_out, " and has not reached the record yet");
     const std::uint32_t key = advanced_.prepare();
     std::uint64_t lowest = awaited_.load();
     while (end < lowest && !awaited_.compare_exchange_weak(lowest, end)) {
     }
-    Deadline until = deadline;
-    if (!registered || end < lowest) be_called_in(until, milliseconds(1));  // see advance_to()
+    detail::Deadline until = deadline;
+    if (!registered || end < lowest)
+      detail::be_called_in(until, std::chrono::milliseconds(1));  // see advance_to()
     if (is_reached() || !active.load())
       advanced_.cancel();
     else
@@ -123,10 +122,10 @@ Result<void> Subscription::Impl::catch_up(std::uint64_t end, milliseconds timeou
 
 void Subscription::Impl::run() noexcept {
   runner_.store(std::this_thread::get_id());
-  const ThreadRoleScope role(ThreadRole::application);
+  const detail::ThreadRoleScope role(detail::ThreadRole::application);
   for (;;) {
     Result<Step> step = Step::end;
-    const bool came_back = guarded([&] {
+    const bool came_back = detail::guarded([&] {
       step = drain();
       if (step && *step == Step::go_on) step = wait();
     });
@@ -141,19 +140,21 @@ void Subscription::Impl::run() noexcept {
   active.store(false);
   advanced_.notify_all();
   runner_.store({});  // a later thread may get this id
-  if (orphan) dispose_later(orphan);
+  if (orphan) detail::dispose_later(orphan);
 }
 
 // An application that never asks for status() would not notice that its state falls behind.
 void Subscription::Impl::fail(const Error& error) noexcept {
   failure_.set(error);
   if (error == Errc::closed) return;
-  (void)guarded(
-      [&] { core_->events.write_error(events::subscription_failed, error, Offset{next.load()}); });
+  (void)detail::guarded([&] {
+    core_->events.write_error(detail::events::subscription_failed, error, Offset{next.load()});
+  });
 }
 
 Result<bool> Subscription::Impl::call_handler() {
-  return call_guarded<bool>(reader_.record().offset, [&] { return handler_(reader_.record()); });
+  return detail::call_guarded<bool>(reader_.record().offset,
+                                    [&] { return handler_(reader_.record()); });
 }
 
 // Continues at the checkpoint if that is beyond the next record. One at offset 0 can hold an
@@ -164,10 +165,10 @@ Result<void> Subscription::Impl::restore_if_behind() {
   // A checkpoint that is not needed may be damaged.
   tried_ = core_->checkpoint.get();
   if (tried_ && is_needed(tried_->offset)) {
-    VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core_));
+    VARVE_TRY_ASSIGN(auto checkpoint, detail::read_checkpoint(core_));
     if (checkpoint && is_needed(checkpoint->info().offset.value)) {
       const Offset offset = checkpoint->info().offset;
-      VARVE_TRY(call_guarded<void>(offset, [&] { return restore_(*checkpoint); }));
+      VARVE_TRY(detail::call_guarded<void>(offset, [&] { return restore_(*checkpoint); }));
       advance_to(offset.value);
       reader_.seek(offset);
     }
@@ -185,7 +186,7 @@ bool Subscription::Impl::can_resume_replay(const Error& error) {
   if (restore_due_ && !is_damaged && checkpoint == tried_) return false;  // the handler's own error
   if (error == Errc::corrupt && core_->options.replicator && !core_->refresher &&
       !core_->failure.happened())
-    std::this_thread::sleep_for(milliseconds(100));
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
   else if (error != Errc::offset_out_of_range || !checkpoint || checkpoint->offset <= next.load())
     return false;
   reader_.seek({next.load()});
@@ -230,7 +231,7 @@ Result<void> Subscription::Impl::meet(const Error& error) {
   const bool taken_back = options_.skip_lost && core_->replicated && !core_->failure.happened() &&
                           error == Errc::offset_out_of_range &&
                           next.load() >= core_->marks.start.load(std::memory_order_acquire);
-  if ((is_transient(error) || taken_back) && !core_->closed.load()) {
+  if ((detail::is_transient(error) || taken_back) && !core_->closed.load()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     reader_.seek({next.load()});
     return {};
@@ -250,17 +251,17 @@ Result<void> Subscription::Impl::meet(const Error& error) {
 }
 
 Result<Subscription::Impl::Step> Subscription::Impl::wait() {
-  const auto linger = std::clamp(options_.linger, linger_min, linger_max);
+  const auto linger = std::clamp(options_.linger, detail::linger_min, detail::linger_max);
   if (std::exchange(delivered_, false) && dense_ && !core_->closed.load()) {
     std::this_thread::sleep_for(linger);
     return Step::go_on;
   }
-  const auto begin = steady_clock::now();
-  if (auto seen = wait_readable(*core_, reader_.next_offset().value, options_.visible,
-                                cursor().truncations_seen(), std::nullopt, &stopping_);
+  const auto begin = std::chrono::steady_clock::now();
+  if (auto seen = detail::wait_readable(*core_, reader_.next_offset().value, options_.visible,
+                                        cursor().truncations_seen(), std::nullopt, &stopping_);
       !seen.has_value())
     VARVE_TRY(meet(seen.error()));
-  dense_ = steady_clock::now() - begin < linger;
+  dense_ = std::chrono::steady_clock::now() - begin < linger;
   return stopping_ ? Step::end : Step::go_on;
 }
 
@@ -289,11 +290,11 @@ Offset Subscription::next_offset() const noexcept {
   return {impl_->next.load(std::memory_order_acquire)};
 }
 
-Result<void> Subscription::wait(Offset offset, milliseconds timeout) const {
+Result<void> Subscription::wait(Offset offset, std::chrono::milliseconds timeout) const {
   return impl_->catch_up(std::max(offset.value, offset.value + 1), timeout);
 }
 
-Result<void> Subscription::catch_up(Offset end, milliseconds timeout) const {
+Result<void> Subscription::catch_up(Offset end, std::chrono::milliseconds timeout) const {
   return impl_->catch_up(end.value, timeout);
 }
 

@@ -7,6 +7,7 @@
 
 namespace varve::inline v0 {
 
+namespace detail {
 namespace {
 
 std::optional<std::string> owned_text(const std::optional<Bytes>& view) {
@@ -21,13 +22,18 @@ std::optional<Bytes> borrowed_bytes(const std::optional<Text>& owner) {
 }
 
 }  // namespace
+}  // namespace detail
 
 OwnedRecord to_owned(const RecordView& record) {
-  OwnedRecord owned{record.offset,      record.epoch,           record.timestamp,
-                    record.append_time, owned_text(record.key), owned_text(record.value)};
+  OwnedRecord owned{record.offset,
+                    record.epoch,
+                    record.timestamp,
+                    record.append_time,
+                    detail::owned_text(record.key),
+                    detail::owned_text(record.value)};
   owned.headers.reserve(record.headers.size());
   for (const Header& header : record.headers)
-    owned.headers.push_back({std::string(header.name), owned_text(header.value)});
+    owned.headers.push_back({std::string(header.name), detail::owned_text(header.value)});
   return owned;
 }
 
@@ -100,14 +106,14 @@ Batch& Batch::add_stored(const OwnedRecord& record) {
   std::vector<Header> headers;
   headers.reserve(record.headers.size());
   for (const OwnedHeader& header : record.headers)
-    headers.push_back({header.name, borrowed_bytes(header.value)});
-  return add(
-      Record{borrowed_bytes(record.key), borrowed_bytes(record.value), headers, record.timestamp});
+    headers.push_back({header.name, detail::borrowed_bytes(header.value)});
+  return add(Record{detail::borrowed_bytes(record.key), detail::borrowed_bytes(record.value),
+                    headers, record.timestamp});
 }
 
 Batch& Batch::header(std::string_view name, std::optional<std::string_view> value) {
   Record& record = last();
-  const Header added = storage_->copy(Header{name, borrowed_bytes(value)});
+  const Header added = storage_->copy(Header{name, detail::borrowed_bytes(value)});
   if (record.headers.empty())
     storage_->headers.emplace_back(1, added);
   else

@@ -9,6 +9,7 @@
 #include "varve/detail/base/prometheus_text.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
 
 std::atomic<unsigned> certificate_reloads{0};
@@ -25,6 +26,7 @@ CertificateRegistry& certificate_registry() {
 }
 
 }  // namespace
+}  // namespace detail
 
 void detail::publish_certificates(const void* owner, std::vector<CertificateStatus> files) {
   const std::lock_guard lock(certificate_registry().mutex);
@@ -45,12 +47,12 @@ bool detail::is_own_certificate(const std::filesystem::path& file) {
 
 unsigned detail::certificate_reload_requests() noexcept { return certificate_reloads; }
 
-void reload_certificates() noexcept { ++certificate_reloads; }
+void reload_certificates() noexcept { ++detail::certificate_reloads; }
 
 std::vector<CertificateStatus> certificate_status() {
   std::vector<CertificateStatus> all;
-  const std::lock_guard lock(certificate_registry().mutex);
-  for (const auto& [owner, files] : certificate_registry().by_owner) {
+  const std::lock_guard lock(detail::certificate_registry().mutex);
+  for (const auto& [owner, files] : detail::certificate_registry().by_owner) {
     for (const CertificateStatus& one : files) {
       auto at = std::ranges::lower_bound(all, one.file, {}, &CertificateStatus::file);
       if (at == all.end() || at->file != one.file) at = all.insert(at, one);

@@ -9,9 +9,10 @@ namespace varve::inline v0 {
 
 struct detail::ErrorBody {
   std::string context{};
-  ErrorFacts facts{};
+  detail::ErrorFacts facts{};
 };
 
+namespace detail {
 namespace {
 
 const detail::ErrorBody& body_or_empty(const detail::ErrorBody* body) noexcept {
@@ -78,9 +79,10 @@ class Category final : public std::error_category {
 };
 
 }  // namespace
+}  // namespace detail
 
 const std::error_category& error_category() noexcept {
-  static detail::NeverDestroyed<Category> category;
+  static detail::NeverDestroyed<detail::Category> category;
   return *category;
 }
 
@@ -100,7 +102,9 @@ Error::Error(std::error_code code, std::string context) : code_(code) {
     (void)detail::guarded(store);
 }
 
-const std::string& Error::context() const& noexcept { return body_or_empty(body_.get()).context; }
+const std::string& Error::context() const& noexcept {
+  return detail::body_or_empty(body_.get()).context;
+}
 
 std::string Error::message() const {
   return context().empty() ? code_.message() : code_.message() + ": " + context();

@@ -3,14 +3,15 @@
 
 namespace varve::inline v0 {
 
+namespace detail {
 namespace {
 
 template <std::size_t N>
-constexpr EventInfo info(const detail::events::Event<N>& event) {
+constexpr EventInfo info(const events::Event<N>& event) {
   return {event.name, event.level, event.help, event.fields};
 }
 
-namespace all = detail::events;
+namespace all = events;
 
 constexpr EventInfo all_events[] = {
     info(all::opened),
@@ -52,6 +53,7 @@ constexpr EventInfo all_events[] = {
 };
 
 }  // namespace
+}  // namespace detail
 
 std::string_view to_text(LogLevel level) noexcept {
   switch (level) {
@@ -66,6 +68,6 @@ std::string_view to_text(LogLevel level) noexcept {
   }
 }
 
-std::span<const EventInfo> event_table() noexcept { return all_events; }
+std::span<const EventInfo> event_table() noexcept { return detail::all_events; }
 
 }  // namespace varve::inline v0

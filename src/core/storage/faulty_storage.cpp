@@ -18,12 +18,8 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
-
-using detail::Dice;
-using detail::Inode;
-using detail::SimulatedDisk;
-using detail::system_error;
 
 constexpr std::array<std::string_view, 12> op_names{"open",   "read",       "write", "allocate",
                                                     "resize", "sync",       "map",   "rename",
@@ -40,6 +36,7 @@ struct Call {
 };
 
 }  // namespace
+}  // namespace detail
 
 struct FaultyStorage::State {
   explicit State(std::shared_ptr<StorageBackend> storage)
@@ -69,26 +66,27 @@ struct FaultyStorage::State {
   std::shared_mutex power;
   std::mutex mutex;
   std::vector<ActiveFault> faults;
-  std::array<std::uint64_t, op_names.size()> calls{};
+  std::array<std::uint64_t, detail::op_names.size()> calls{};
   // How often the power was cut; what was opened in another is dead.
   std::atomic<std::uint64_t> lives{0};
   bool off = false;  // the power was cut and nobody has taken the lock since
   // The writer's lock under nullopt, and those of readers under their names.
   std::map<std::optional<std::string>, std::unique_ptr<StorageLock>> inner_locks;
-  SimulatedDisk files;
+  detail::SimulatedDisk files;
 
   std::string path_of(std::string_view name) const {
     return name.empty() ? inner->describe() : inner->describe() + "/" + std::string(name);
   }
 
-  Call begin(StorageOp op, std::string_view name, std::string_view other_name = {},
-             std::optional<std::uint64_t> life = std::nullopt);
-  Call begin(StorageOp op, const Inode& inode, std::uint64_t life);
+  detail::Call begin(StorageOp op, std::string_view name, std::string_view other_name = {},
+                     std::optional<std::uint64_t> life = std::nullopt);
+  detail::Call begin(StorageOp op, const detail::Inode& inode, std::uint64_t life);
   Result<void> check_power(std::string_view name) const;
 
-  Result<void> cut_power(const Dice& dice);
+  Result<void> cut_power(const detail::Dice& dice);
 };
 
+namespace detail {
 namespace {
 
 using State = FaultyStorage::State;
@@ -269,17 +267,19 @@ class FaultyLock final : public StorageLock {
 };
 
 }  // namespace
+}  // namespace detail
 
-Call FaultyStorage::State::begin(StorageOp op, std::string_view name, std::string_view other_name,
-                                 std::optional<std::uint64_t> life) {
+detail::Call FaultyStorage::State::begin(StorageOp op, std::string_view name,
+                                         std::string_view other_name,
+                                         std::optional<std::uint64_t> life) {
   if (hook) hook(op, name);
-  Call call{.power = std::shared_lock(power)};
+  detail::Call call{.power = std::shared_lock(power)};
   const std::lock_guard lock(mutex);
   const auto index = static_cast<std::size_t>(op);
   ++calls[index];
-  const std::string_view action = op_names[index];
+  const std::string_view action = detail::op_names[index];
   if (life && *life != lives) {
-    call.error = system_error(
+    call.error = detail::system_error(
         EIO, path_of(name) + ": " + std::string(action) + ": opened before the power was cut");
     return call;
   }
@@ -289,7 +289,7 @@ Call FaultyStorage::State::begin(StorageOp op, std::string_view name, std::strin
     std::string context = path_of(name) + ": " + std::string(action) + ": injected";
     const bool from_system =
         code.category() == std::generic_category() || code.category() == std::system_category();
-    call.error = from_system ? system_error(code.value(), std::move(context))
+    call.error = from_system ? detail::system_error(code.value(), std::move(context))
                              : Error(code, std::move(context));
     call.injected = true;
     call.half_done = active.fault.half_done;
@@ -297,7 +297,8 @@ Call FaultyStorage::State::begin(StorageOp op, std::string_view name, std::strin
   return call;
 }
 
-Call FaultyStorage::State::begin(StorageOp op, const Inode& inode, std::uint64_t life) {
+detail::Call FaultyStorage::State::begin(StorageOp op, const detail::Inode& inode,
+                                         std::uint64_t life) {
   std::unique_lock lock(mutex);
   const std::string name = inode.name();
   lock.unlock();
@@ -308,10 +309,10 @@ Call FaultyStorage::State::begin(StorageOp op, const Inode& inode, std::uint64_t
 // now. The next one to write takes the lock first.
 Result<void> FaultyStorage::State::check_power(std::string_view name) const {
   if (!off) return {};
-  return system_error(EIO, path_of(name) + ": the power was cut; take the lock first");
+  return detail::system_error(EIO, path_of(name) + ": the power was cut; take the lock first");
 }
 
-Result<void> FaultyStorage::State::cut_power(const Dice& dice) {
+Result<void> FaultyStorage::State::cut_power(const detail::Dice& dice) {
   ++lives;
   off = true;
   inner_locks.clear();
@@ -350,13 +351,13 @@ void FaultyStorage::on_call(std::function<void(StorageOp, std::string_view)> hoo
 Result<void> FaultyStorage::cut_power(PowerCut cut) {
   const std::lock_guard power(state_->power);
   const std::lock_guard lock(state_->mutex);
-  return state_->cut_power(Dice(cut.seed, cut.keep));
+  return state_->cut_power(detail::Dice(cut.seed, cut.keep));
 }
 
 Result<void> FaultyStorage::copy_medium(PowerCut cut, StorageBackend& medium) const {
   const std::lock_guard power(state_->power);
   const std::lock_guard lock(state_->mutex);
-  return state_->files.copy_medium(Dice(cut.seed, cut.keep), medium);
+  return state_->files.copy_medium(detail::Dice(cut.seed, cut.keep), medium);
 }
 
 Result<std::shared_ptr<FaultyStorage>> FaultyStorage::copy_after_kill(
@@ -388,32 +389,33 @@ Result<void> FaultyStorage::flip_bit(std::string_view name, std::uint64_t bit) {
 std::string FaultyStorage::describe() const { return state_->inner->describe(); }
 
 Result<std::vector<FileEntry>> FaultyStorage::list() const {
-  const Call call = state_->begin(StorageOp::list, {});
+  const detail::Call call = state_->begin(StorageOp::list, {});
   if (!call) return *call.error;
   return state_->inner->list();
 }
 
 Result<FileStatus> FaultyStorage::stat(std::string_view name) const {
-  const Call call = state_->begin(StorageOp::list, name);
+  const detail::Call call = state_->begin(StorageOp::list, name);
   if (!call) return *call.error;
   return state_->inner->stat(name);
 }
 
 Result<std::unique_ptr<StorageFile>> FaultyStorage::open(std::string_view name, OpenMode mode) {
-  const Call call = state_->begin(StorageOp::open, name);
+  const detail::Call call = state_->begin(StorageOp::open, name);
   if (!call) return *call.error;
   const std::lock_guard lock(state_->mutex);
   if (mode != OpenMode::read) {
     if (auto on = state_->check_power(name); !on) return on.error();
   }
-  std::shared_ptr<Inode> inode;
+  std::shared_ptr<detail::Inode> inode;
   auto file = state_->files.open(name, mode, inode);
   if (!file) return file;
-  return std::make_unique<FaultyFile>(state_, std::move(inode), state_->lives, *std::move(file));
+  return std::make_unique<detail::FaultyFile>(state_, std::move(inode), state_->lives,
+                                              *std::move(file));
 }
 
 Result<void> FaultyStorage::rename(std::string_view from, std::string_view to) {
-  const Call call = state_->begin(StorageOp::rename, from, to);
+  const detail::Call call = state_->begin(StorageOp::rename, from, to);
   if (!call) return *call.error;
   const std::lock_guard lock(state_->mutex);
   if (auto on = state_->check_power(from); !on) return on;
@@ -421,7 +423,7 @@ Result<void> FaultyStorage::rename(std::string_view from, std::string_view to) {
 }
 
 Result<void> FaultyStorage::remove(std::string_view name) {
-  const Call call = state_->begin(StorageOp::remove, name);
+  const detail::Call call = state_->begin(StorageOp::remove, name);
   if (!call) return *call.error;
   const std::lock_guard lock(state_->mutex);
   if (auto on = state_->check_power(name); !on) return on;
@@ -431,11 +433,11 @@ Result<void> FaultyStorage::remove(std::string_view name) {
 const void* FaultyStorage::kind() const noexcept { return &storage_kind<FaultyStorage>; }
 
 Result<void> FaultyStorage::share(std::string_view name, StorageBackend& to) {
-  const Call call = state_->begin(StorageOp::rename, name);
+  const detail::Call call = state_->begin(StorageOp::rename, name);
   if (!call) return *call.error;
   if (to.kind() != kind()) return StorageBackend::share(name, to);
   State& other = *static_cast<FaultyStorage&>(to).state_;
-  const Call there = other.begin(StorageOp::rename, name);
+  const detail::Call there = other.begin(StorageOp::rename, name);
   if (!there) return *there.error;
   const std::lock_guard lock(other.mutex);
   if (auto on = other.check_power(name); !on) return on;
@@ -445,7 +447,7 @@ Result<void> FaultyStorage::share(std::string_view name, StorageBackend& to) {
 }
 
 Result<void> FaultyStorage::sync_names() {
-  const Call call = state_->begin(StorageOp::sync_names, {});
+  const detail::Call call = state_->begin(StorageOp::sync_names, {});
   if (!call) return *call.error;
   const std::lock_guard lock(state_->mutex);
   if (auto on = state_->check_power({}); !on) return on;
@@ -453,13 +455,13 @@ Result<void> FaultyStorage::sync_names() {
 }
 
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock() {
-  return FaultyLock::take(state_, std::nullopt);
+  return detail::FaultyLock::take(state_, std::nullopt);
 }
 
 bool FaultyStorage::has_running_writer() const { return state_->inner->has_running_writer(); }
 
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock_reader(std::string_view name) {
-  return FaultyLock::take(state_, std::string(name));
+  return detail::FaultyLock::take(state_, std::string(name));
 }
 
 }  // namespace varve::inline v0

@@ -29,9 +29,8 @@
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
-
-using namespace detail;
 
 // Makes the directory's own name durable.
 Result<void> sync_own_name(const Directory& directory) {
@@ -273,6 +272,7 @@ Result<bool> make_directory(const std::string& path, mode_t directory_mode) {
 }
 
 }  // namespace
+}  // namespace detail
 
 Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
                                                           bool create) {
@@ -282,17 +282,18 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
 Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
                                                           bool create,
                                                           std::optional<std::uint32_t> file_mode) {
-  VARVE_TRY(check_file_mode(file_mode));
+  VARVE_TRY(detail::check_file_mode(file_mode));
   if (directory.native().find('\0') != std::string::npos) {
     return Error(Errc::invalid_argument, "the path contains a zero byte");
   }
   bool made = false;
   if (create) {
-    VARVE_TRY_ASSIGN(made, make_directory(directory.native(), directory_mode_for(file_mode)));
+    VARVE_TRY_ASSIGN(
+        made, detail::make_directory(directory.native(), detail::directory_mode_for(file_mode)));
   }
-  Descriptor fd = above_standard(
-      retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-  if (!fd) return failure(directory.native(), "open");
+  detail::Descriptor fd = detail::above_standard(
+      detail::retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!fd) return detail::failure(directory.native(), "open");
 
   // Messages stay right when the host changes its working directory.
   std::error_code unknown;
@@ -301,20 +302,21 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
   if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
     full = full.parent_path();
   }
-  auto opened = new_shared<Directory>();
-  opened->copy_on_write = platform::is_copy_on_write(fd.get());
+  auto opened = detail::new_shared<detail::Directory>();
+  opened->copy_on_write = detail::platform::is_copy_on_write(fd.get());
   opened->fd = std::move(fd);
   opened->path = full.native();
   opened->file_mode = file_mode;
   if (made) {
-    auto synced = sync_own_name(*opened);
+    auto synced = detail::sync_own_name(*opened);
     // Of a parent that may be written but not read, all of the file system will do.
     if (!synced && synced.error().code() == std::errc::permission_denied &&
-        platform::sync_file_system(opened->fd.get()) == 0)
+        detail::platform::sync_file_system(opened->fd.get()) == 0)
       synced = {};
     if (!synced) return synced.error();
   }
-  return std::shared_ptr<StorageBackend>(new_shared<FileStorage>(std::move(opened), made));
+  return std::shared_ptr<StorageBackend>(
+      detail::new_shared<detail::FileStorage>(std::move(opened), made));
 }
 
 }  // namespace varve::inline v0

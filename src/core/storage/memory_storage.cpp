@@ -25,9 +25,8 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 
 namespace varve::inline v0 {
+namespace detail {
 namespace {
-
-using detail::system_error;
 
 // Files of a few pages move as they grow. What is larger, or mapped and so cannot move, reserves
 // address space to grow into, for that costs nothing: only pages that were touched take up memory.
@@ -425,9 +424,10 @@ class MemoryStorage final : public StorageBackend {
 };
 
 }  // namespace
+}  // namespace detail
 
 std::shared_ptr<StorageBackend> make_memory_storage() {
-  return detail::new_shared<MemoryStorage>();
+  return detail::new_shared<detail::MemoryStorage>();
 }
 
 }  // namespace varve::inline v0
