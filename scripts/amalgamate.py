@@ -2,6 +2,7 @@
 """Writes the core and its C API as one header. docs/library/single-file.md describes its use."""
 
 import argparse
+import hashlib
 import re
 import sys
 from collections.abc import Iterable
@@ -13,12 +14,34 @@ PUBLIC = ROOT / "include/varve"
 SEARCH_PATH = [ROOT / "include", ROOT / "src/core", ROOT / "src"]
 FRAME = ROOT / "scripts/single_file.hpp.in"
 XXHASH = Path("/usr/include/xxhash.h")
+XXHASH_WRAPPER = ROOT / "src/core/runtime/xxhash.hpp"
+# The second is for `#include "varve.hpp"`.
+OUTPUTS = [ROOT / "build/single/varve/varve.hpp", ROOT / "build/single/varve.hpp"]
 
 # Public headers that need another library, each with the macro that asks for it.
 OPTIONAL = {"asio.hpp": "VARVE_INCLUDE_ASIO", "fmt.hpp": "VARVE_INCLUDE_FMT",
             "testing/storage_contract.hpp": "VARVE_INCLUDE_STORAGE_CONTRACT"}
 # Sources that CMake compiles with other instructions: the compiler's name for those, and xxHash's.
 VECTOR_UNITS = {"checksum_avx2.cpp": ("avx2", "AVX2"), "checksum_avx512.cpp": ("avx512f", "AVX512")}
+# Plain words that the headers of Qt, Xlib and others define as macros.
+HOST_MACROS = ("emit foreach forever signals slots "
+               "Above Absolute Always Below Bool Complex Convex Expose False None Opposite "
+               "Relative Status Success True Unsorted "
+               "check max min require verify").split()
+# What the sources of the C API need, to share a program with the application and another release.
+C_API_EDITS = [
+    # Their namespaces would meet the application's names behind `using namespace varve`.
+    (r"^ *namespace c = varve::c;$", ""),
+    (r"(?<![\w:])c::", "varve::c::"),
+    (r"\b(c|common|compress|encrypt)(?=::\w| \{$)", r"varve_\1"),
+    # These symbols are in no namespace. Only the functions stay visible outside a shared library,
+    # and the library binds to its own.
+    (r"^struct (?=varve_\w+ [:{])", 'struct __attribute__((visibility("hidden"))) '),
+    (r'extern "C" VARVE_EXPORT const', "extern const"),
+    (r"^#define VARVE_C_EXPORT .*",
+     '#ifdef __ELF__\n#define VARVE_C_EXPORT __attribute__((visibility("protected")))\n'
+     "#else\n\\g<0>\n#endif"),
+]
 
 OWN_INCLUDE = re.compile(r'^#include "(.+)".*\n', re.MULTILINE)
 XXHASH_INCLUDE = "#include <xxhash.h>"
@@ -58,8 +81,7 @@ def with_prefix(text: str, prefix: str) -> str:
 def text_of(path: Path, prefix: str = "VARVE_") -> str:
     text = DROPPED_LINE.sub("", OWN_INCLUDE.sub("", read(path)))
     text = NAMESPACE.sub(r"VARVE_SCOPE_BEGIN\n\g<0>VARVE_SCOPE_END\n", text)
-    if path.parent == ROOT / "src/c":  # its alias would take a global name from the application
-        text = re.sub(r"(?<![\w:])c::", "varve::c::", text.replace("namespace c = varve::c;", ""))
+    text = text.replace("namespace varve::inline v0", "namespace varve::inline VARVE_NAMESPACE")
     # A C compiler takes a digit separator for an open quote, even in a part that it skips.
     text = NUMBER.sub(lambda match: match[0].replace("'", "") if match[1] else match[0], text)
     return f"// ---- {path.relative_to(ROOT)}\n{with_prefix(text, prefix)}\n"
@@ -85,18 +107,19 @@ class Unit:
 
 def xxhash_copy(source: str, prefix: str) -> str:
     code = re.sub(r"[ \t]+$", "", COMMENT.sub(" ", source), flags=re.MULTILINE)
-    return with_prefix("#define XXH_INLINE_ALL\n" + re.sub(r"\n{3,}", "\n\n", code), prefix)
+    wrapper = read(XXHASH_WRAPPER).replace("#pragma once\n", "")
+    return with_prefix(wrapper.replace(XXHASH_INCLUDE, re.sub(r"\n{3,}", "\n\n", code)), prefix)
 
 
 def vector_unit(path: Path, xxhash: str) -> str:
     """A source with its own copy of xxHash. Its other headers came with checksum.cpp."""
     target, vector = VECTOR_UNITS[path.name]
     prefix = f"VARVE_{vector}_"
-    files = [one for one in Unit().take([path]) if one == path or XXHASH_INCLUDE in read(one)]
+    files = [one for one in Unit().take([path])
+             if one == path or XXHASH_WRAPPER in includes_of(one)]
     return (f"VARVE_TARGET_BEGIN(\"{target}\")\n"
             f"#define {prefix}XXH_VECTOR {prefix}XXH_{vector}\n{xxhash_copy(xxhash, prefix)}"
-            f"namespace varve_{target} {{\n{''.join(text_of(one, prefix) for one in files)}}}\n"
-            "VARVE_TARGET_END\n")
+            f"{''.join(text_of(one, prefix) for one in files)}VARVE_TARGET_END\n")
 
 
 def optional_part(name: str, macro: str, public: Unit) -> str:
@@ -105,6 +128,15 @@ def optional_part(name: str, macro: str, public: Unit) -> str:
         raise Refusal(f"{name} includes {min(missing)}; include that in varve.hpp too")
     return (f"#if defined({macro}) && !defined({macro}_DONE)\n#define {macro}_DONE\n"
             f"{text_of(path)}#endif\n")
+
+
+def c_sources(unit: Unit) -> str:
+    text = unit.text(sorted((ROOT / "src/c").glob("*.cpp")))
+    for pattern, replacement in C_API_EDITS:
+        text, count = re.subn(pattern, replacement, text, flags=re.MULTILINE)
+        if not count:
+            raise Refusal(f"nothing in src/c matches {pattern}; update C_API_EDITS")
+    return text
 
 
 def implementation_parts(unit: Unit, xxhash: str) -> dict[str, str]:
@@ -121,7 +153,7 @@ def implementation_parts(unit: Unit, xxhash: str) -> dict[str, str]:
                            *(path for path in sources if path not in special)]),
         "LINUX": unit.text([linux]),
         "POSIX": unit.text([posix]),
-        "C_SOURCES": unit.text(sorted((ROOT / "src/c").glob("*.cpp"))),
+        "C_SOURCES": c_sources(unit),
     }
     macros = sorted(set(DEFINE.findall("".join(parts.values()))))
     return parts | {"UNDEFINE": "".join(f"#undef {macro}\n" for macro in macros)}
@@ -135,7 +167,7 @@ def amalgamate(xxhash_header: Path = XXHASH) -> str:
     if not licence or "Redistribution" not in licence[0]:
         raise Refusal(f"{xxhash_header} does not begin with its licence; use that of xxHash 0.8")
     headers = [path for path in sorted(PUBLIC.glob("*.hpp")) if path.name not in OPTIONAL]
-    unit = Unit()
+    unit = Unit([XXHASH_WRAPPER])
     parts: dict[str, str] = {
         "LICENCE": f"/*\n{read(ROOT / 'LICENSE')}*/",
         "XXHASH_LICENCE": licence[0],
@@ -143,22 +175,31 @@ def amalgamate(xxhash_header: Path = XXHASH) -> str:
         "HEADERS": unit.text([PUBLIC / "export.hpp", *headers]),
         "OPTIONAL_HEADERS": "".join(optional_part(*entry, unit) for entry in OPTIONAL.items()),
         "VERSION": re.findall(r'VARVE_VERSION_STRING "(.+)"', read(PUBLIC / "version.hpp"))[0],
+        "SAVE_MACROS": "".join(f'#pragma push_macro("{name}")\n#undef {name}\n'
+                               for name in HOST_MACROS),
+        "RESTORE_MACROS": "".join(f'#pragma pop_macro("{name}")\n' for name in HOST_MACROS),
         **implementation_parts(unit, xxhash),
     }
+    # Between two releases, the sources change and the version does not.
+    sources = b"".join(path.read_bytes() for path in sorted(unit.taken))
+    parts["DIGEST"] = hashlib.sha256(sources).hexdigest()[:6]
+    parts["NAMESPACE"] = f"v{parts['VERSION'].replace('.', '_')}_{parts['DIGEST']}"
     return re.sub(r"@([A-Z_]+)@", lambda name: parts[name[1]].rstrip("\n"), read(FRAME))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev amalgamate", description=__doc__)
-    parser.add_argument("--output", type=Path, default=ROOT / "build/single/varve.hpp",
-                        metavar="FILE", help="the file to write (default: build/single/varve.hpp)")
+    parser.add_argument("--output", type=Path, metavar="FILE",
+                        help="the file to write (default: build/single/varve/varve.hpp)")
     parser.add_argument("--xxhash", type=Path, default=XXHASH, metavar="FILE",
                         help=f"the header of xxHash 0.8 to include (default: {XXHASH})")
     options = parser.parse_args()
     text = amalgamate(options.xxhash)
-    options.output.parent.mkdir(parents=True, exist_ok=True)
-    options.output.write_text(text, encoding="utf-8")
-    print(f"== wrote {options.output}")
+    outputs = [options.output] if options.output else OUTPUTS
+    for output in outputs:
+        output.parent.mkdir(parents=True, exist_ok=True)
+        output.write_text(text, encoding="utf-8")
+    print(f"== wrote {outputs[0]}")
 
 
 if __name__ == "__main__":

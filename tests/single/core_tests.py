@@ -30,8 +30,9 @@ def compile_implementation(compiler, folder):
               cwd=folder)
     (folder / "varve.cpp").write_text('#define VARVE_IMPLEMENTATION\n#include "varve.hpp"\n')
     launcher = ["ccache"] if shutil.which("ccache") else []
+    # The tests' objects refer to the namespace of the libraries.
     output_of(*launcher, compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-Werror", "-c",
-              "varve.cpp", cwd=folder)
+              "-DVARVE_NAMESPACE=v0", "varve.cpp", cwd=folder)
 
 
 def link(program, build, folder):

@@ -1,10 +1,8 @@
-#define XXH_INLINE_ALL  // no link dependency, and the compiler sees the sizes
 #include "varve/detail/base/checksum.hpp"
-
-#include <xxhash.h>
 
 #include "runtime/checksum_wide.hpp"
 #include "runtime/joined_hash.hpp"
+#include "runtime/xxhash.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -17,8 +15,8 @@ std::uint64_t narrow(const void* bytes, std::size_t size) { return XXH3_64bits(b
 Hash choose() noexcept {
 #if defined(__x86_64__)
   __builtin_cpu_init();
-  if (__builtin_cpu_supports("avx512f")) return &varve_checksum_avx512;
-  if (__builtin_cpu_supports("avx2")) return &varve_checksum_avx2;
+  if (__builtin_cpu_supports("avx512f")) return &checksum_avx512;
+  if (__builtin_cpu_supports("avx2")) return &checksum_avx2;
 #endif
   return &narrow;
 }
@@ -36,9 +34,9 @@ std::uint64_t checksum(Bytes bytes) noexcept {
 std::uint64_t joined_checksum(Bytes head, Bytes rest) noexcept {
 #if defined(__x86_64__)
   static const bool wide = choose() != &narrow;
-  if (wide) return varve_joined_avx2(head.data(), head.size(), rest.data(), rest.size());
+  if (wide) return joined_checksum_avx2(head.data(), head.size(), rest.data(), rest.size());
 #endif
-  return joined_hash(head.data(), head.size(), rest.data(), rest.size());
+  return xxh_joined(head.data(), head.size(), rest.data(), rest.size());
 }
 
 std::uint64_t checksum(Bytes bytes, std::uint64_t seed) noexcept {

@@ -5,13 +5,15 @@
 
 #include "runtime/joined_hash.hpp"
 
-extern "C" uint64_t varve_checksum_avx2(const void* bytes, size_t size) {
-  return XXH3_64bits(bytes, size);
+namespace varve::inline v0::detail {
+
+uint64_t checksum_avx2(const void* bytes, size_t size) { return XXH3_64bits(bytes, size); }
+
+uint64_t joined_checksum_avx2(const void* head, size_t head_size, const void* rest,
+                              size_t rest_size) {
+  return xxh_joined(head, head_size, rest, rest_size);
 }
 
-extern "C" uint64_t varve_joined_avx2(const void* head, size_t head_size, const void* rest,
-                                      size_t rest_size) {
-  return joined_hash(head, head_size, rest, rest_size);
-}
+}  // namespace varve::inline v0::detail
 
 #endif

@@ -3,11 +3,12 @@
 
 #if defined(__x86_64__)
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "runtime/xxhash.hpp"
 
-extern "C" uint64_t varve_checksum_avx512(const void* bytes, size_t size) {
-  return XXH3_64bits(bytes, size);
-}
+namespace varve::inline v0::detail {
+
+uint64_t checksum_avx512(const void* bytes, size_t size) { return XXH3_64bits(bytes, size); }
+
+}  // namespace varve::inline v0::detail
 
 #endif

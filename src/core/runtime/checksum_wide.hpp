@@ -8,8 +8,12 @@
 #include <stdint.h>
 
 #if defined(__x86_64__)
-extern "C" uint64_t varve_checksum_avx2(const void* bytes, size_t size);
-extern "C" uint64_t varve_checksum_avx512(const void* bytes, size_t size);
-extern "C" uint64_t varve_joined_avx2(const void* head, size_t head_size, const void* rest,
-                                      size_t rest_size);
+namespace varve::inline v0::detail {
+
+uint64_t checksum_avx2(const void* bytes, size_t size);
+uint64_t checksum_avx512(const void* bytes, size_t size);
+uint64_t joined_checksum_avx2(const void* head, size_t head_size, const void* rest,
+                              size_t rest_size);
+
+}  // namespace varve::inline v0::detail
 #endif

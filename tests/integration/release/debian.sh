@@ -29,7 +29,7 @@ use() {
 single() {
   { apt-get update && apt-get install -y --no-install-recommends g++; } >apt.log 2>&1 || { cat apt.log && exit 1; }
   if [[ -e /usr/include/xxhash.h ]]; then echo "this system has xxHash's header" && exit 1; fi
-  g++ -std=c++20 main.cpp
+  g++ -std=c++20 -I. main.cpp
   diff <(./a.out) - <<<'0 paid'
 }
 

@@ -32,9 +32,9 @@ TEST_CASE("checksum: it is the same with all vector units", "[checksum]") {
   for (std::size_t size = 0; size < bytes.size(); size += size < 1100 ? 1 : 61) {
     const std::uint64_t wanted = checksum(Bytes(bytes).first(size));
     CAPTURE(size);
-    if (__builtin_cpu_supports("avx2")) CHECK(varve_checksum_avx2(bytes.data(), size) == wanted);
+    if (__builtin_cpu_supports("avx2")) CHECK(detail::checksum_avx2(bytes.data(), size) == wanted);
     if (__builtin_cpu_supports("avx512f"))
-      CHECK(varve_checksum_avx512(bytes.data(), size) == wanted);
+      CHECK(detail::checksum_avx512(bytes.data(), size) == wanted);
   }
 }
 #endif
