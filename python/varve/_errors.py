@@ -28,6 +28,11 @@ class Code(enum.IntEnum):
 class Error(Exception):
     """Compare `code` with a Code. Errors of the operating system are raised as OSError instead.
 
+    Each call lists its errors, apart from those that any can raise: TypeError or ValueError for a
+    malformed argument, MemoryError, OSError with ENOMEM, and Code.INTERNAL. After the last three
+    and after Code.FAILED, a change may or may not have been made. After Code.FAILED the log accepts
+    no more changes: close it, open it again, and look at what it holds.
+
     These attributes are None unless they apply to the error and are known:
 
     - damaged_offsets: with CORRUPT, the offsets that cannot be read.

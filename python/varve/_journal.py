@@ -17,6 +17,10 @@ class Journal:
                  write_back_age_ms: Milliseconds | None = None, flush_bytes_max: int | None = None,
                  file_mode: int | None = None, direct_io: bool | None = None,
                  **untyped: NoReturn) -> None:
+        """Opens the journal in a directory of its own, which is created if it is missing.
+
+        Raises the errors of opening a Log; Code.INVALID_ARGUMENT also if the directory holds one.
+        """
         settings = {"write_back_bytes": write_back_bytes, "write_back_age_ms": write_back_age_ms,
                     "flush_bytes_max": flush_bytes_max, "file_mode": file_mode,
                     "direct_io": direct_io, **untyped}
@@ -28,15 +32,24 @@ class Journal:
         return _native.uses_direct_io(self._journal)
 
     def write_back(self) -> None:
-        """Syncs the files of the open logs, and deletes their entries from the journal."""
+        """Syncs the files of the open logs, and deletes their entries from the journal.
+
+        Raises Code.NO_SPACE, Code.FAILED, Code.CLOSED or OSError.
+        """
         _native.write_back(self._journal)
 
     def release_missing(self, directory: StrPath) -> None:
-        """Drops the entries of a log that was deleted after a crash. A moved log loses records."""
+        """Drops the entries of a log that was deleted after a crash. A moved log loses records.
+
+        Raises Code.INVALID_ARGUMENT (no such log is missing), and the errors of write_back.
+        """
         _native.release_missing(self._journal, os.fsencode(directory))
 
     def close(self) -> None:
-        """Closes the journal. Its open logs then sync their own files."""
+        """Closes the journal. Its open logs then sync their own files.
+
+        Raises the errors of Log.close.
+        """
         _native.close_journal(self._journal)
 
     def __enter__(self) -> "Journal":

@@ -62,6 +62,9 @@ class Log:
         waits up to `open_timeout_ms` for a writer to create it. The other arguments are the
         settings of docs/library/c-api.md, with an underscore for each dot. None keeps a default.
         `untyped` takes them as they are spelled there; type checkers refuse that.
+
+        Raises Code.LOCKED (another writer has it), Code.CORRUPT, Code.NOT_A_LOG,
+        Code.UNSUPPORTED_FORMAT, Code.INVALID_ARGUMENT (a setting), Code.NO_SPACE or OSError.
         """
         settings = dict(locals())
         for name in ("self", "directory", "journal", "keys", "open_timeout_ms", "untyped"):
@@ -83,7 +86,11 @@ class Log:
             time.sleep(min(seconds or _OPEN_RETRY_SECONDS, _OPEN_RETRY_SECONDS))
 
     def close(self) -> None:
-        """Makes all records durable and unlocks the log. It may be repeated."""
+        """Makes all records durable and unlocks the log. It may be repeated.
+
+        Raises Code.FAILED, Code.NO_SPACE or OSError. Records that were not yet durable may then be
+        lost.
+        """
         _native.close_log(self._log)
 
     def __enter__(self) -> "Log":
@@ -95,7 +102,11 @@ class Log:
     def append(self, value: Data | None, *, key: Data | None = None, headers: Headers = (),
                timestamp_ms: int | None = None, ack: Ack = "disk", expected_end: int | None = None,
                expected_epoch: int | None = None, timeout: float | None = 0) -> int:
-        """Appends one record as append_batch does, and returns its offset."""
+        """Appends one record as append_batch does, and returns its offset.
+
+        Raises the errors of append_batch. After Code.FAILED the outcome is unknown: the record may
+        be in the log, so a retry can store it twice.
+        """
         return _native.append(self._log, value, key, headers, timestamp_ms, ack, expected_end,
                               expected_epoch, timeout)
 
@@ -105,11 +116,22 @@ class Log:
 
         They then survive power loss, or with ack="os" a crash of the process.
 
-        Nothing is appended after Code.CONFLICT (end_offset or epoch is not the expected one), and
-        after Code.FULL or Code.NO_SPACE (the log or the disk stayed full for `timeout` seconds;
-        None has no limit).
+        The outcome is unknown if it raises Code.FAILED, Code.INTERNAL, MemoryError, OSError with
+        ENOMEM, or a signal's exception such as KeyboardInterrupt. The whole batch is in the log or
+        none of it, so a retry can store it twice. To find out, reopen the log and read its last
+        records.
 
-        A mapping raises TypeError.
+        Nothing is appended if it raises one of these:
+
+        - Code.CONFLICT: end_offset or epoch is not the expected one.
+        - Code.FULL, Code.NO_SPACE: the log or the disk stayed full for `timeout` seconds; None has
+          no limit.
+        - Code.INVALID_ARGUMENT: the batch is empty, or a record lacks the key for compaction.
+        - Code.UNSUPPORTED_FORMAT: the log needs an encryption key.
+        - Code.OFFSET_OUT_OF_RANGE: no offsets are left.
+        - Code.CORRUPT: a foreign file has the next segment's name.
+        - Code.BATCH_TOO_LARGE, Code.READ_ONLY, Code.CLOSED, or another OSError.
+        - TypeError, also for a mapping, or ValueError.
         """
         return _native.append_batch(self._log, _native.batch(to_items(records)), ack, expected_end,
                                     expected_epoch, timeout)
@@ -118,7 +140,11 @@ class Log:
                            headers: Headers = (), timestamp_ms: int | None = None,
                            ack: Ack = "disk", expected_end: int | None = None,
                            expected_epoch: int | None = None, timeout: float | None = 0) -> int:
-        """Appends one record as append_batch_async does, and returns its offset."""
+        """Appends one record as append_batch_async does, and returns its offset.
+
+        Raises the errors of append_batch. After Code.FAILED the outcome is unknown: the record may
+        be in the log, so a retry can store it twice.
+        """
         batch = _native.batch((Record(value, key, headers, timestamp_ms),))
         start = partial(_native.start_append, self._log, batch, ack, expected_end, expected_epoch)
         return await _loop.completions().submit(self._log, start, timeout)
@@ -129,7 +155,9 @@ class Log:
         """Like append_batch, but other tasks run meanwhile, and their appends share syncs.
 
         It always waits while async_bytes_max is reached. A cancelled append may be stored.
-        A mapping raises TypeError.
+
+        Raises the errors of append_batch. After Code.FAILED the outcome is unknown: the batch may
+        be in the log, so a retry can store it twice.
         """
         items = to_items(records)
         batch = _native.batch(items)
@@ -138,7 +166,11 @@ class Log:
         return range(first, first + len(items))
 
     def sync(self) -> None:
-        """Makes every earlier append durable."""
+        """Makes every earlier append durable.
+
+        Raises Code.FAILED (records that were not yet durable may be lost), Code.READ_ONLY or
+        Code.CLOSED.
+        """
         _native.sync(self._log)
 
     def read(self, start: int | None = None, *, follow: bool = False,
@@ -147,13 +179,16 @@ class Log:
 
         With `follow` it waits for new records until the reader or the log is closed. With `durable`
         it returns only records that survive power loss.
+
+        Reading raises the errors of Reader.poll, also for a `start` that is out of range.
         """
         return _native.read(Reader, self._log, start, follow, durable)
 
     def read_one(self, offset: int) -> StoredRecord:
         """Returns the record at exactly that offset. Use read for consecutive records.
 
-        Raises Code.OFFSET_OUT_OF_RANGE if the log does not hold it, also after compaction.
+        Raises Code.OFFSET_OUT_OF_RANGE (the log does not hold it, also after compaction),
+        Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing) or OSError.
         """
         return _native.read_one(self._log, offset)
 
@@ -163,19 +198,26 @@ class Log:
         """Like read, but resumes at the last Reader.commit under that name.
 
         A new name is stored at once, at `start` or at the first record. Its position holds back
-        retention and delete_consumed; `expire_after_ms` is as for pin. Raises Code.LOCKED while an
-        open reader of any process has the name. With ack="os", commits take no sync, and survive
-        only a crash of the process.
+        retention and delete_consumed; `expire_after_ms` is as for pin. With ack="os", commits take
+        no sync, and survive only a crash of the process.
+
+        Raises Code.LOCKED while an open reader of any process has the name, and the errors of pin.
         """
         return _native.open_reader(Reader, self._log, name, start, follow, durable,
                                    _arguments.expiry(expire_after_ms), ack)
 
     def remove_reader(self, name: str) -> None:
-        """Durably removes the position, if there is one. Raises Code.LOCKED while it is in use."""
+        """Durably removes the position, if there is one.
+
+        Raises Code.LOCKED while it is in use, and the errors of pin.
+        """
         _native.remove_reader(self._log, name)
 
     def readers(self) -> dict[str, Pin]:
-        """The positions of all named readers, in the order of their names. They are also pins."""
+        """The positions of all named readers, in the order of their names. They are also pins.
+
+        Raises Code.CORRUPT, Code.CLOSED or OSError.
+        """
         return _by_name(_native.readers(self._log))
 
     def __iter__(self) -> Reader:
@@ -205,25 +247,44 @@ class Log:
         return _native.epoch(self._log)
 
     def find_time(self, timestamp_ms: int) -> int:
-        """The offset of the first record with that timestamp or a later one, or else the end."""
+        """The offset of the first record with that timestamp or a later one, or else the end.
+
+        Raises Code.CORRUPT, Code.UNSUPPORTED_FORMAT, Code.OFFSET_OUT_OF_RANGE or OSError, as a read
+        does.
+        """
         return _native.find_time(self._log, timestamp_ms)
 
     def truncate_prefix(self, new_start: int) -> None:
-        """Durably removes the records below `new_start`, pinned ones too."""
+        """Durably removes the records below `new_start`, pinned ones too.
+
+        Raises Code.OFFSET_OUT_OF_RANGE (above the end), Code.INVALID_ARGUMENT (above a checkpoint),
+        Code.FAILED, Code.READ_ONLY, Code.CLOSED or OSError.
+        """
         _native.truncate_prefix(self._log, new_start)
 
     def truncate_suffix(self, new_end: int) -> None:
-        """Durably and atomically removes the records from `new_end` on."""
+        """Durably and atomically removes the records from `new_end` on.
+
+        Raises Code.OFFSET_OUT_OF_RANGE, Code.INVALID_ARGUMENT (the log is compacted or has a
+        checkpoint beyond it), Code.CORRUPT, Code.UNSUPPORTED_FORMAT, Code.NO_SPACE, Code.FAILED,
+        Code.READ_ONLY, Code.CLOSED or OSError.
+        """
         _native.truncate_suffix(self._log, new_end)
 
     def roll(self) -> int:
-        """Seals the active segment. Returns an offset below which all records are sealed."""
+        """Seals the active segment. Returns an offset below which all records are sealed.
+
+        Raises Code.NO_SPACE, Code.FAILED, Code.READ_ONLY, Code.CLOSED or OSError.
+        """
         return _native.roll(self._log)
 
     def compact(self, *, dry_run: bool = False) -> CompactionReport:
         """Keeps only the latest record of each key in the sealed segments, at its offset.
 
         Call roll first to include the newest records. With `dry_run` it only reports.
+
+        An error loses nothing. Raises Code.INVALID_ARGUMENT (the log is a replica),
+        Code.UNSUPPORTED_FORMAT, Code.NO_SPACE, Code.FAILED, Code.READ_ONLY, Code.CLOSED or OSError.
         """
         return CompactionReport(*_native.compact(self._log, dry_run))
 
@@ -232,47 +293,73 @@ class Log:
 
         It expires once it has not moved for `expire_after_ms`. 0 means never. None keeps the pin's
         time, which is 0 for a new one.
+
+        Raises Code.INVALID_ARGUMENT (the name, or too many pins), Code.OFFSET_OUT_OF_RANGE,
+        Code.TIMED_OUT (the writer of a read-only log is stalled), Code.NO_SPACE, Code.FAILED,
+        Code.READ_ONLY, Code.CLOSED or OSError.
         """
         _native.pin(self._log, name, offset, _arguments.expiry(expire_after_ms))
 
     def find_pin(self, name: str) -> int | None:
-        """The pin's offset, or None if there is no such pin."""
+        """The pin's offset, or None if there is no such pin.
+
+        Raises Code.CORRUPT, Code.CLOSED or OSError.
+        """
         return _native.find_pin(self._log, name)
 
     def unpin(self, name: str) -> None:
         """Durably removes the pin, if there is one.
 
-        Raises Code.LOCKED if it is the position of an open reader.
+        Raises Code.LOCKED (it is the position of an open reader), Code.FAILED, Code.READ_ONLY,
+        Code.CLOSED or OSError.
         """
         _native.unpin(self._log, name)
 
     def pins(self) -> dict[str, Pin]:
-        """All pins, in the order of their names."""
+        """All pins, in the order of their names. Raises Code.CORRUPT, Code.CLOSED or OSError."""
         return _by_name(_native.pins(self._log))
 
     def checkpoint(self, offset: int, state: Data, *, keep_from: int | None = None) -> None:
         """Atomically stores the state after all records below `offset`, and removes those records.
 
         Pinned records and those from `keep_from` on stay. If `offset` is above the end, the log
-        drops all records and continues there, or raises Code.INVALID_ARGUMENT if any must stay.
+        drops all records and continues there.
+
+        Raises Code.OFFSET_OUT_OF_RANGE, Code.INVALID_ARGUMENT (the log is compacted beyond
+        `offset`, or that is above the end while records must stay), Code.NO_SPACE, Code.READ_ONLY
+        or Code.CLOSED. After Code.FAILED or OSError, reopen the log to see the outcome.
         """
         _native.checkpoint(self._log, offset, state, keep_from)
 
     def last_checkpoint(self) -> Checkpoint | None:
-        """Reads and verifies the checkpoint, if there is one."""
+        """Reads and verifies the checkpoint, if there is one.
+
+        Raises Code.CORRUPT, Code.UNSUPPORTED_FORMAT, Code.CLOSED or OSError.
+        """
         found = _native.last_checkpoint(self._log)
         return None if found is None else Checkpoint(*found)
 
     def remove_checkpoint(self) -> None:
-        """Durably deletes the checkpoint, if there is one."""
+        """Durably deletes the checkpoint, if there is one.
+
+        Raises Code.NO_SPACE, Code.FAILED, Code.READ_ONLY or Code.CLOSED.
+        """
         _native.remove_checkpoint(self._log)
 
     def key_usage(self, key_id: int) -> int:
-        """How many records and checkpoints need the key, plus 1 for values. Reads the whole log."""
+        """How many records and checkpoints need the key, plus 1 for values. Reads the whole log.
+
+        Raises Code.INVALID_ARGUMENT (the log was opened without keys), Code.CORRUPT, Code.CLOSED or
+        OSError.
+        """
         return _native.key_usage(self._log, key_id)
 
     def retire_key(self, key_id: int) -> None:
-        """Encrypts what needs the key with the current one. After a crash, call it again."""
+        """Encrypts what needs the key with the current one. After a crash, call it again.
+
+        Raises Code.INVALID_ARGUMENT (the key is current or unknown), Code.CORRUPT,
+        Code.UNSUPPORTED_FORMAT, Code.NO_SPACE, Code.FAILED, Code.READ_ONLY, Code.CLOSED or OSError.
+        """
         _native.retire_key(self._log, key_id)
 
 

@@ -29,18 +29,25 @@ class Reader(_native.Cursor):
         return _native.reader_dropped(self)
 
     def seek(self, offset: int) -> None:
-        """Moves the reader, so that it reads `offset` next."""
+        """Moves the reader, so that it reads `offset` next.
+
+        Raises Code.CLOSED if the reader is closed. The next read reports an offset that is out of
+        range.
+        """
         _native.reader_seek(self, offset)
 
     def poll(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next record, or None after `timeout` seconds; a timeout of None has no limit.
 
-        Raises Code.CLOSED if the reader is closed, or would wait for a closed log.
+        Raises Code.CORRUPT (the next call continues after the damage), Code.OFFSET_OUT_OF_RANGE
+        (seek to continue), Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.CLOSED (the
+        reader is closed, or would wait for a closed log), Code.FAILED (no more records can come) or
+        OSError.
         """
         return _native.reader_poll(self, timeout)
 
     async def poll_async(self, timeout: float | None = 0) -> StoredRecord | None:
-        """Like poll, but other tasks run while it waits."""
+        """Like poll, but other tasks run while it waits. Raises the errors of poll."""
         deadline = _native.deadline(timeout)
         # No await follows a read, so a cancellation cannot lose the record.
         record = _native.reader_continue_turn(self)
@@ -58,6 +65,10 @@ class Reader(_native.Cursor):
         The position is after the last record that the reader has returned, so after Code.CORRUPT it
         is before the damage. If records finish later than they are read, pass the offset of the
         first unfinished one.
+
+        Raises Code.INVALID_ARGUMENT (the reader has no name, or has not reached `offset`),
+        Code.OFFSET_OUT_OF_RANGE, Code.CORRUPT, Code.CLOSED, Code.FAILED or OSError. After the last
+        two, either position may be stored.
         """
         self._commits().commit(self, _native.reader_finished(self) if offset is None else offset)
 
@@ -66,12 +77,17 @@ class Reader(_native.Cursor):
 
         It stores the position at this call, also if it is awaited after further reads. Commits
         take effect in the order in which they start, and those that wait share one sync.
+
+        Raises the errors of commit.
         """
         position = _native.reader_finished(self) if offset is None else offset
         return self._commits().commit_async(self, position)
 
     def close(self) -> None:
-        """Releases the reader and its name, and ends its iteration. It does not commit."""
+        """Releases the reader and its name, and ends its iteration. It does not commit.
+
+        Raises no error.
+        """
         _native.reader_close(self)
 
     def __aiter__(self) -> "Reader":

@@ -20,7 +20,7 @@ class SharedReader:
     def __init__(self, log: Log, name: str, *, start: int | None = None, follow: bool = False,
                  durable: bool = False, expire_after_ms: Milliseconds | None = None,
                  ack: Ack = "disk") -> None:
-        """The arguments are those of Log.open_reader."""
+        """The arguments are those of Log.open_reader. Raises the errors of Log.open_reader."""
         self._pool = _native.open_pool(log._log, name, start, durable,
                                        _arguments.expiry(expire_after_ms), ack)
         self._log = log  # collecting it would close it
@@ -32,12 +32,16 @@ class SharedReader:
     def take(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next job, or None after `timeout` seconds; a timeout of None has no limit.
 
-        Raises Code.CLOSED after stop, or if it would wait for a closed log.
+        Raises Code.CLOSED after stop or if it would wait for a closed log, and the errors of
+        Reader.poll and Reader.commit.
         """
         return _native.pool_take(self._pool, timeout)
 
     async def take_async(self, timeout: float | None = 0) -> StoredRecord | None:
-        """Like take, but other tasks run while it waits. A cancellation loses no job."""
+        """Like take, but other tasks run while it waits. A cancellation loses no job.
+
+        Raises the errors of take.
+        """
         deadline = _native.deadline(timeout)
         await _loop.run_other_tasks()
         while not (job := self._take_in_task()):
@@ -49,7 +53,9 @@ class SharedReader:
     def done(self, offset: int) -> None:
         """Marks the job at `offset` as done, and commits if it was the first unfinished one.
 
-        If the commit fails, the job counts as done, and a later call repeats the commit.
+        Raises Code.INVALID_ARGUMENT (the job was not taken, or is done already), and the errors of
+        Reader.commit. If the commit fails, the job counts as done, and a later call repeats the
+        commit.
         """
         _native.pool_done(self._pool, offset)
 
@@ -57,6 +63,8 @@ class SharedReader:
         """Like done, but syncs on the loop's executor. A cancellation does not stop it.
 
         With ack="os" it commits on the loop's thread, which then syncs once for each segment.
+
+        Raises the errors of done.
         """
         if self._commits_sync:
             # From the highest offset down, only the last call moves the position and syncs.
@@ -71,12 +79,15 @@ class SharedReader:
         return _native.pool_dropped(self._pool)
 
     def stop(self) -> None:
-        """Ends all iterations and waits. Jobs that were taken can still be marked as done."""
+        """Ends all iterations and waits. Jobs that were taken can still be marked as done.
+
+        Raises no error.
+        """
         self._stopped = True
         _native.pool_stop(self._pool)
 
     def close(self) -> None:
-        """Stops it, and releases its name once running calls have returned."""
+        """Stops it, and releases its name once running calls have returned. Raises no error."""
         self._stopped = True
         _native.pool_close(self._pool)
 

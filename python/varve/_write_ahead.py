@@ -18,7 +18,8 @@ def replay_now(log: Log, restore: Callable[[bytes], object],
     meanwhile, it calls `restore` again.
 
     Unreadable records raise Code.CORRUPT, unless `on_damage` takes that error and returns. Raises
-    Code.OFFSET_OUT_OF_RANGE if records are gone and no checkpoint includes them.
+    Code.OFFSET_OUT_OF_RANGE if records are gone and no checkpoint includes them. It also raises
+    the errors of Log.last_checkpoint and Reader.poll, and passes on those of the three functions.
     """
     offset = _native.checked_offset(start, "start")
     overtaken: Error | None = None
@@ -62,5 +63,7 @@ def checkpoint_due(log: Log, bytes_min: int = 16 << 20) -> bool:
 
     That is when the records after the last one take `bytes_min` and as much as it does, or when the
     log or its disk is nearly full. It is False for a read-only, closed or failed log.
+
+    Raises no error.
     """
     return _native.checkpoint_due(log._log, bytes_min)
