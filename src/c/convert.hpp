@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "varve/c.h"
@@ -20,9 +21,24 @@ inline std::optional<Bytes> to_bytes(varve_bytes from) {
   return Bytes(static_cast<const std::byte*>(from.data), from.size);
 }
 
+inline std::string_view to_name(varve_bytes from) {
+  return {static_cast<const char*>(from.data), from.size};
+}
+
 // What a reader returns points into a frame, so the data of an empty value is not null.
 inline varve_bytes from_bytes(const std::optional<Bytes>& from) {
   return from ? varve_bytes{from->data(), from->size()} : varve_bytes{};
+}
+
+inline varve_range from_range(OffsetRange from) { return {from.begin.value, from.end.value}; }
+
+// The application gets arrays of pointers, so that later releases can extend the elements.
+template <class Item>
+std::vector<const Item*> pointers_to(const std::vector<Item>& items) {
+  std::vector<const Item*> pointers;
+  pointers.reserve(items.size());
+  for (const Item& item : items) pointers.push_back(&item);
+  return pointers;
 }
 
 // Everything but the headers.

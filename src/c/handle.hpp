@@ -8,6 +8,7 @@
 
 struct varve_log {  // NOLINT(readability-identifier-naming): c.h names it
   varve::Log log;
+  varve::Access access;
 };
 
 struct varve_options {  // NOLINT(readability-identifier-naming): c.h names it

@@ -22,9 +22,10 @@ VARVE_C_EXPORT int varve_open_with(const char* directory, const char* const* set
     auto parsed =
         c::parse_settings(settings, options != nullptr ? options->options : varve::Options());
     if (!parsed) return c::fail(parsed.error());
+    const varve::Access access = parsed->access;
     auto opened = varve::Log::open(directory, std::move(*parsed));
     if (!opened) return c::fail(opened.error());
-    *log = new varve_log{std::move(*opened)};
+    *log = new varve_log{std::move(*opened), access};
     return VARVE_OK;
   });
 }

@@ -2,6 +2,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "c/handle.hpp"
 #include "c/readers.hpp"
 #include "c/record_block.hpp"
+#include "c/record_copy.hpp"
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
 #include "varve/detail/base/deadline.hpp"
@@ -68,6 +70,18 @@ int fill_block(Reader& reader, RecordBlock& block) {
   return VARVE_OK;
 }
 
+int open_unnamed(const Log& log, Offset from, std::optional<Offset> until, uint32_t flags,
+                 varve_reader** reader) {
+  const auto visible = visible_of(flags);
+  if (!visible) return fail(visible.error());
+  if (until && *until < from)
+    return fail(Error(Errc::invalid_argument, "until (" + std::to_string(until->value) +
+                                                  ") is below from (" + std::to_string(from.value) +
+                                                  ")"));
+  *reader = new varve_reader{log.reader(from, {.until = until, .visible = *visible})};
+  return VARVE_OK;
+}
+
 template <class Start>
 int start_watch(varve_watch_handler ready, void* context, varve_watch** watch, Start start) {
   return shielded([&] {
@@ -89,12 +103,32 @@ VARVE_C_EXPORT int varve_reader_open(const varve_log* log, uint64_t from, uint32
                                      varve_reader** reader) {
   if (reader != nullptr) *reader = nullptr;
   if (log == nullptr || reader == nullptr) return c::fail_null(__func__, "log and reader");
+  return c::shielded(
+      [&] { return c::open_unnamed(log->log, {from}, std::nullopt, flags, reader); });
+}
+
+VARVE_C_EXPORT int varve_reader_open_until(const varve_log* log, uint64_t from, uint64_t until,
+                                           uint32_t flags, varve_reader** reader) {
+  if (reader != nullptr) *reader = nullptr;
+  if (log == nullptr || reader == nullptr) return c::fail_null(__func__, "log and reader");
+  return c::shielded(
+      [&] { return c::open_unnamed(log->log, {from}, varve::Offset{until}, flags, reader); });
+}
+
+VARVE_C_EXPORT int varve_read_one(const varve_log* log, uint64_t offset,
+                                  const varve_record_view** record) {
+  if (record != nullptr) *record = nullptr;
+  if (log == nullptr || record == nullptr) return c::fail_null(__func__, "log and record");
   return c::shielded([&]() -> int {
-    const auto visible = c::visible_of(flags);
-    if (!visible) return c::fail(visible.error());
-    *reader = new varve_reader{log->log.reader({from}, {.visible = *visible})};
+    auto found = log->log.read({offset});
+    if (!found) return c::fail(found.error());
+    *record = new c::RecordCopy(std::move(*found));
     return VARVE_OK;
   });
+}
+
+VARVE_C_EXPORT void varve_record_free(const varve_record_view* record) {
+  delete static_cast<const c::RecordCopy*>(record);
 }
 
 VARVE_C_EXPORT int varve_log_open_reader(varve_log* log, const char* name, uint64_t start,

@@ -12,6 +12,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "c/modules.hpp"
 #include "common/text.hpp"
@@ -162,6 +163,16 @@ constexpr Setting<JournalOptions> journal_settings[] = {
     {"write_back_bytes", [](Value v, JournalOptions& o) { return v.to(o.write_back_bytes); }},
 };
 
+constexpr Setting<SnapshotOptions> backup_settings[] = {
+    {"file_mode", [](Value v, SnapshotOptions& o) { return v.to(o.file_mode, 8); }},
+    {"share", [](Value v, SnapshotOptions& o) { return v.to(o.share); }},
+    {"time_percent", [](Value v, SnapshotOptions& o) { return v.to(o.time_percent); }},
+};
+
+constexpr Setting<RestoreOptions> restore_settings[] = {
+    {"file_mode", [](Value v, RestoreOptions& o) { return v.to(o.file_mode, 8); }},
+};
+
 template <class Target>
 Result<void> apply_setting(std::string_view text, std::span<const Setting<Target>> known,
                            Target& options) {
@@ -179,12 +190,19 @@ Result<void> apply_setting(std::string_view text, std::span<const Setting<Target
   return Error(Errc::invalid_argument, message);
 }
 
+template <class Target>
+Result<Target> apply_settings(const char* const* settings, std::span<const Setting<Target>> known,
+                              Target options = {}) {
+  for (; settings != nullptr && *settings != nullptr; ++settings)
+    VARVE_TRY(apply_setting<Target>(*settings, known, options));
+  return options;
+}
+
 }  // namespace
 
 Result<Options> parse_settings(const char* const* settings, Options options) {
   const std::shared_ptr<const Cipher> keys = options.cipher;
-  for (; settings != nullptr && *settings != nullptr; ++settings)
-    VARVE_TRY(apply_setting<Options>(*settings, log_settings, options));
+  VARVE_TRY_ASSIGN(options, apply_settings<Options>(settings, log_settings, std::move(options)));
   if (keys && options.cipher != keys)
     return Error(Errc::invalid_argument, "pass either keys or the setting key_file, not both");
   if (modules().all_codecs != nullptr) options.codecs = modules().all_codecs();
@@ -192,10 +210,15 @@ Result<Options> parse_settings(const char* const* settings, Options options) {
 }
 
 Result<JournalOptions> parse_journal_settings(const char* const* settings) {
-  JournalOptions options;
-  for (; settings != nullptr && *settings != nullptr; ++settings)
-    VARVE_TRY(apply_setting<JournalOptions>(*settings, journal_settings, options));
-  return options;
+  return apply_settings<JournalOptions>(settings, journal_settings);
+}
+
+Result<SnapshotOptions> parse_backup_settings(const char* const* settings) {
+  return apply_settings<SnapshotOptions>(settings, backup_settings);
+}
+
+Result<RestoreOptions> parse_restore_settings(const char* const* settings) {
+  return apply_settings<RestoreOptions>(settings, restore_settings);
 }
 
 }  // namespace varve::inline v0::c

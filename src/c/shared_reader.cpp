@@ -2,53 +2,17 @@
 #include "varve/shared_reader.hpp"
 
 #include <chrono>
-#include <memory>
-#include <optional>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "c/completions.hpp"
 #include "c/handle.hpp"
 #include "c/readers.hpp"
+#include "c/record_copy.hpp"
 #include "c/status.hpp"
 
 struct varve_shared_reader {  // NOLINT(readability-identifier-naming): c.h names it
   varve::SharedReader reader;
 };
-
-namespace varve::inline v0::c {
-namespace {
-
-// A view that owns its bytes.
-class Job : public varve_record_view {
- public:
-  explicit Job(OwnedRecord record) : varve_record_view{}, record_(std::move(record)) {
-    for (const OwnedHeader& header : record_.headers)
-      headers_.push_back({{header.name.data(), header.name.size()}, view_of(header.value)});
-    offset = record_.offset.value;
-    key = view_of(record_.key);
-    value = view_of(record_.value);
-    headers = headers_.data();
-    header_count = headers_.size();
-    timestamp_ms = record_.timestamp.time_since_epoch().count();
-    append_time_ms = record_.append_time.time_since_epoch().count();
-    epoch = record_.epoch.value;
-  }
-  Job(const Job&) = delete;
-  Job& operator=(const Job&) = delete;
-
- private:
-  static varve_bytes view_of(const std::optional<std::string>& text) {
-    return text ? varve_bytes{text->data(), text->size()} : varve_bytes{};
-  }
-
-  const OwnedRecord record_;
-  std::vector<varve_header> headers_;
-};
-
-}  // namespace
-}  // namespace varve::inline v0::c
 
 namespace c = varve::c;
 
@@ -78,14 +42,12 @@ VARVE_C_EXPORT int varve_shared_reader_take(varve_shared_reader* reader, int64_t
         reader->reader.take(timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
     if (!taken.has_value()) return c::fail(taken.error());
     if (!*taken) return VARVE_END;
-    *job = new c::Job(std::move(**taken));
+    *job = new c::RecordCopy(std::move(**taken));
     return VARVE_OK;
   });
 }
 
-VARVE_C_EXPORT void varve_job_free(const varve_record_view* job) {
-  delete static_cast<const c::Job*>(job);
-}
+VARVE_C_EXPORT void varve_job_free(const varve_record_view* job) { varve_record_free(job); }
 
 VARVE_C_EXPORT int varve_shared_reader_done(varve_shared_reader* reader, uint64_t offset) {
   if (reader == nullptr) return c::fail_null(__func__, "reader");

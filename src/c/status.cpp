@@ -10,6 +10,7 @@
 #include <string>
 #include <system_error>
 
+#include "c/convert.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::c {
@@ -35,11 +36,51 @@ static_assert(VARVE_ERROR_FULL == static_cast<int>(Errc::full));
 thread_local char last_error[1024];
 
 struct LastFacts {
+  int status = VARVE_OK;  // until varve_error_take has taken the error
   std::optional<OffsetRange> damaged{};
   std::optional<OffsetRange> available{};
   std::optional<Offset> actual_end{};
 };
 thread_local LastFacts last_facts;
+
+// An error that owns what it points to.
+class OwnedError : public varve_error {
+ public:
+  OwnedError(const char* description, const LastFacts& facts)
+      : varve_error{}, message_(description) {
+    message = message_.c_str();
+    if (facts.damaged) damaged_offsets = &damaged_.emplace(from_range(*facts.damaged));
+    if (facts.available) available_offsets = &available_.emplace(from_range(*facts.available));
+    if (facts.actual_end) actual_end = &actual_end_.emplace(facts.actual_end->value);
+  }
+  OwnedError(const OwnedError&) = delete;
+  OwnedError& operator=(const OwnedError&) = delete;
+
+ private:
+  const std::string message_;
+  std::optional<varve_range> damaged_, available_;
+  std::optional<uint64_t> actual_end_;
+};
+
+// varve_error_take hands these out when it has no copy, so that it never fails.
+constexpr varve_error uncopied_error{"no memory is left to describe the error", nullptr, nullptr,
+                                     nullptr};
+constexpr varve_error unknown_error{
+    "the error has no description on this thread; call varve_error_take once, directly after the "
+    "call that failed",
+    nullptr, nullptr, nullptr};
+
+const varve_error* take_last_error(int status) noexcept {
+  if (status == VARVE_OK || status == VARVE_END || status == VARVE_NOT_FOUND) return nullptr;
+  if (status != last_facts.status) return &unknown_error;
+  last_facts.status = VARVE_OK;
+  const varve_error* taken = &uncopied_error;
+  shielded([&]() -> int {
+    taken = new OwnedError(last_error, last_facts);
+    return VARVE_OK;
+  });
+  return taken;
+}
 
 int copy_range(const std::optional<OffsetRange>& range, uint64_t* begin, uint64_t* end) noexcept {
   if (!range) return VARVE_NOT_FOUND;
@@ -62,7 +103,7 @@ int fail(int status, std::string_view message) noexcept {
   // Not inside a UTF-8 sequence.
   while (size > 0 && size < message.size() && (message[size] & 0xC0) == 0x80) --size;
   last_error[message.copy(last_error, size)] = '\0';
-  last_facts = {};
+  last_facts = {status};
   return status;
 }
 
@@ -71,7 +112,7 @@ int fail(const Error& error) noexcept {
   // Without memory for the whole message, the status and the context are still reported.
   if (shielded([&] { return fail(VARVE_OK, error.message()); }) != VARVE_OK)
     fail(status, error.context());
-  last_facts = {error.damaged_offsets(), error.available_offsets(), error.actual_end()};
+  last_facts = {status, error.damaged_offsets(), error.available_offsets(), error.actual_end()};
   return status;
 }
 
@@ -86,7 +127,7 @@ Result<void> result_of(int status, std::string_view handler) {
 int fail_null(const char* function, const char* arguments) noexcept {
   std::snprintf(last_error, sizeof last_error, "invalid argument: %s: %s must not be NULL",
                 function, arguments);
-  last_facts = {};
+  last_facts = {VARVE_ERROR_INVALID_ARGUMENT};
   return VARVE_ERROR_INVALID_ARGUMENT;
 }
 
@@ -122,6 +163,16 @@ VARVE_C_EXPORT int varve_last_error_actual_end(uint64_t* end) {
   const std::optional<varve::Offset>& actual = varve::c::last_facts.actual_end;
   if (actual && end != nullptr) *end = actual->value;
   return actual ? VARVE_OK : VARVE_NOT_FOUND;
+}
+
+VARVE_C_EXPORT int varve_error_take(int status, const varve_error** error) {
+  if (error != nullptr) *error = varve::c::take_last_error(status);
+  return status;
+}
+
+VARVE_C_EXPORT void varve_error_free(const varve_error* error) {
+  if (error != &varve::c::uncopied_error && error != &varve::c::unknown_error)
+    delete static_cast<const varve::c::OwnedError*>(error);
 }
 
 VARVE_C_EXPORT const char* varve_version() { return VARVE_VERSION_STRING; }

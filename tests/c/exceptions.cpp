@@ -30,6 +30,31 @@ std::uint64_t starve(const char* name, int expected, Call call) {
   }
 }
 
+void copy_results(const varve_log* log, const std::string& directory) {
+  const varve_record_view* record = nullptr;
+  starve("read_one", 0, [&] { return varve_read_one(log, 0, &record); });
+  varve_record_free(record);
+
+  const varve_named_log named{"log", log};
+  const varve_metrics* metrics = nullptr;
+  starve("metrics", 0, [&] { return varve_metrics_collect(&named, 1, &metrics); });
+  varve_metrics_free(metrics);
+
+  const varve_verify_report* report = nullptr;
+  starve("verify", 0, [&] { return varve_verify(directory.c_str(), &report); });
+  varve_verify_report_free(report);
+
+  const int refused = varve_read_one(log, 99, &record);
+  const varve_error* error = nullptr;
+  varve::test::Shortage shortage(0, 1);
+  const int taken = varve_error_take(refused, &error);
+  shortage.end();
+  check(taken == VARVE_ERROR_OFFSET_OUT_OF_RANGE && error->available_offsets == nullptr &&
+            std::string_view(error->message).starts_with("no memory"),
+        "an error that cannot be copied keeps its status");
+  varve_error_free(error);
+}
+
 void run(const std::string& directory) {
   const char* const settings[] = {"segment_bytes=16384", nullptr};
   const varve_header header{{"name", 4}, {"value", 5}};
@@ -60,6 +85,7 @@ void run(const std::string& directory) {
   varve_pins* pins = nullptr;
   starve("pins", 0, [&] { return varve_log_pins(log, &pins); });
   varve_pins_free(pins);
+  copy_results(log, directory);
 
   const auto thrower = [](void*, const varve_pin*) { throw std::logic_error("from the visitor"); };
   starve("pin_list", VARVE_ERROR_INTERNAL, [&] { return varve_pin_list(log, thrower, nullptr); });

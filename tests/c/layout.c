@@ -199,3 +199,53 @@ int varve_completions_watch_shared_reader(varve_completions*, uint64_t, const va
 int varve_replay_now(const varve_log*, uint64_t, varve_restore_handler, varve_record_handler,
                      int (*)(void*, uint64_t, uint64_t), void*, uint64_t*);
 int varve_checkpoint_due(const varve_log*, uint64_t);
+
+/* Since 0.6. */
+SIZE(varve_range, 16);
+FIELD(varve_range, begin, 0, 8);
+FIELD(varve_range, end, 8, 8);
+FIELD(varve_error, message, 0, 8);
+FIELD(varve_error, damaged_offsets, 8, 8);
+FIELD(varve_error, available_offsets, 16, 8);
+FIELD(varve_error, actual_end, 24, 8);
+FIELD(varve_damage, file, 0, 8);
+FIELD(varve_damage, description, 8, 8);
+FIELD(varve_damage, offsets, 16, 16);
+FIELD(varve_verify_report, offsets, 0, 16);
+FIELD(varve_verify_report, segments, 16, 8);
+FIELD(varve_verify_report, records, 24, 8);
+FIELD(varve_verify_report, bytes, 32, 8);
+FIELD(varve_verify_report, damage, 40, 8);
+FIELD(varve_verify_report, damage_count, 48, 8);
+FIELD(varve_verify_report, torn_count, 56, 8);
+FIELD(varve_metric, name, 0, 8);
+FIELD(varve_metric, help, 8, 8);
+FIELD(varve_metric, log, 16, 8);
+FIELD(varve_metric, kind, 24, 4);
+FIELD(varve_metric, value, 32, 8);
+FIELD(varve_metric, sum_seconds, 40, 8);
+FIELD(varve_metric, bucket_bounds_seconds, 48, 8);
+FIELD(varve_metric, bucket_counts, 56, 8);
+FIELD(varve_metric, bucket_count, 64, 8);
+FIELD(varve_metrics, items, 0, 8);
+FIELD(varve_metrics, count, 8, 8);
+FIELD(varve_metrics, prometheus_text, 16, 8);
+SIZE(varve_named_log, 16);
+FIELD(varve_named_log, name, 0, 8);
+FIELD(varve_named_log, log, 8, 8);
+HOLDS(VARVE_METRIC_COUNTER == 0 && VARVE_METRIC_GAUGE == 1 && VARVE_METRIC_HISTOGRAM == 2);
+HOLDS(VARVE_READ_ACKNOWLEDGED == 4);
+
+int varve_error_take(int, const varve_error**);
+void varve_error_free(const varve_error*);
+int varve_read_one(const varve_log*, uint64_t, const varve_record_view**);
+void varve_record_free(const varve_record_view*);
+int varve_reader_open_until(const varve_log*, uint64_t, uint64_t, uint32_t, varve_reader**);
+int varve_value_store_binary(varve_log*, varve_bytes, varve_bytes);
+int varve_value_load_binary(const varve_log*, varve_bytes, void*, size_t, size_t*);
+int varve_backup(const varve_log*, const char*, const char* const*, varve_range*);
+int varve_restore_backup(const char*, const char*, const char* const*, varve_range*);
+int varve_verify(const char*, const varve_verify_report**);
+void varve_verify_report_free(const varve_verify_report*);
+int varve_metrics_collect(const varve_named_log*, size_t, const varve_metrics**);
+void varve_metrics_free(const varve_metrics*);

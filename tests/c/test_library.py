@@ -12,6 +12,15 @@ ROOT = Path(__file__).resolve().parents[2]
 LIBRARY = sys.argv.pop(1)
 PACKAGE = sys.argv.pop(1)
 
+CALLS_AND_RAISES = """
+import inspect, varve
+classes = varve.Log, varve.Reader, varve.SharedReader, varve.Journal
+for owner in varve, *classes:
+    for name, call in vars(owner).items():
+        if inspect.isfunction(call) and (name == "__init__" or not name.startswith("_")):
+            print(call.__qualname__, "raises" in (call.__doc__ or "").lower())
+"""
+
 
 def example(*arguments):
     return subprocess.run([sys.executable, ROOT / "examples/c/hello.py", *arguments], text=True,
@@ -64,6 +73,19 @@ class Library(unittest.TestCase):
         symbols = subprocess.check_output(["nm", "-D", "--defined-only", LIBRARY], text=True)
         self.assertIn("varve_open", declared)
         self.assertCountEqual(re.findall(r"^\w+ [^A] ([^@\n]+)", symbols, re.M), declared)
+
+    def test_each_function_with_a_status_lists_its_errors(self) -> None:
+        headers = "".join(path.read_text() for path in (ROOT / "include/varve/c").glob("*.h"))
+        # A comment describes the declarations below it, up to the next blank line.
+        lists = {name: "Errors" in block for block in headers.split("\n\n")
+                 for name in re.findall(r"^int (varve_(?!last_error)\w+)\(", block, re.M)}
+        self.assertIn("varve_append", lists)
+        self.assertEqual([name for name in lists if not lists[name]], [])
+
+    def test_each_call_of_the_package_lists_its_errors(self) -> None:
+        calls = run_program(CALLS_AND_RAISES, ".").splitlines()
+        self.assertIn("Log.append True", calls)
+        self.assertEqual([call for call in calls if call.endswith("False")], [])
 
     def test_the_guide_has_every_setting(self):
         guide = (ROOT / "docs/library/c-api.md").read_text()

@@ -170,7 +170,9 @@ class Package(Case):
         self.assertRaises(FileNotFoundError, self.open, "missing/log")
 
     def test_every_setting_is_a_typed_argument(self):
-        names = re.findall(r'^    \{"([\w.]+)",', (ROOT / "src/c/settings.cpp").read_text(), re.M)
+        source = (ROOT / "src/c/settings.cpp").read_text()
+        tables = re.findall(r"Setting<(?:Journal)?Options> \w+\[\].*?^\};", source, re.M | re.S)
+        names = re.findall(r'^    \{"([\w.]+)",', "".join(tables), re.M)
         typed = {*inspect.signature(varve.Log).parameters,
                  *inspect.signature(varve.Journal).parameters,
                  *(f"compaction_{field.name}" for field in dataclasses.fields(varve.Compaction))}

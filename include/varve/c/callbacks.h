@@ -24,20 +24,27 @@ typedef void (*varve_watch_handler)(void* context, int status);
 
 /* Copies the records and returns without waiting for the disk. After VARVE_OK, `done` (which may be
  * NULL) gets the result of varve_append exactly once, in the order of the calls, at the latest while
- * the log closes. After an error it is not called. -EAGAIN: async_bytes_max is reached.
+ * the log closes. So its `status` may be an error that leaves the outcome unknown.
  * `options` may be NULL. With room_timeout_ms it first waits for room, except inside a handler; an
- * event loop leaves that 0 and uses varve_watch_room. */
+ * event loop leaves that 0 and uses varve_watch_room.
+ *
+ * Errors, after which nothing is appended and `done` is not called: -EAGAIN (async_bytes_max is
+ * reached), INVALID_ARGUMENT, BATCH_TOO_LARGE, FAILED, READ_ONLY, CLOSED, an errno if no thread
+ * starts, and FULL or NO_SPACE when room_timeout_ms is over. */
 int varve_append_async(varve_log* log, const varve_record* records, size_t count,
                        const varve_append_options* options, varve_append_handler done,
                        void* context);
 
 /* Calls `ready` once: with VARVE_OK when reading is worth another try, or with CLOSED or FAILED.
- * Sets *watch, to NULL on an error. The watch may outlive the reader and the log. */
+ * Sets *watch, to NULL on an error. The watch may outlive the reader and the log.
+ * Errors, after which `ready` is not called: that of the last read unless it was CORRUPT,
+ * OFFSET_OUT_OF_RANGE (the reader is at its `until`), an errno if no thread starts. */
 typedef struct varve_watch varve_watch;
 int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready, void* context,
                        varve_watch** watch);
 
-/* The same, for the retry of an append after -EAGAIN, FULL or NO_SPACE. It reserves nothing. */
+/* The same, for the retry of an append after -EAGAIN, FULL or NO_SPACE. It reserves nothing.
+ * Errors: READ_ONLY, CLOSED, an errno if no thread starts. */
 int varve_watch_room(const varve_log* log, varve_watch_handler ready, void* context,
                      varve_watch** watch);
 
@@ -52,14 +59,16 @@ typedef int (*varve_restore_handler)(void* context, varve_checkpoint* checkpoint
 
 /* Calls `handle` with each existing and future record from `from` on. `flags` is as for a reader.
  * Unless `restore` is NULL, it receives a checkpoint that replaces undelivered records, and delivery
- * continues after that. Sets *subscription, to NULL on an error: OFFSET_OUT_OF_RANGE, an errno. */
+ * continues after that. Sets *subscription, to NULL on an error.
+ * Errors: OFFSET_OUT_OF_RANGE, CLOSED, an errno. */
 typedef struct varve_subscription varve_subscription;
 int varve_subscribe(const varve_log* log, uint64_t from, uint32_t flags,
                     varve_restore_handler restore, varve_record_handler handle, void* context,
                     varve_subscription** subscription);
 
-/* VARVE_OK while it runs, VARVE_END if the record handler ended it, CLOSED after the last record of a
- * closed log, or the error of a read or of the restore handler. Any thread. */
+/* VARVE_OK while it runs, and VARVE_END if the record handler ended it. Any thread.
+ * Errors: CLOSED after the last record of a closed log, or that of a read or of the restore
+ * handler. */
 int varve_subscription_status(const varve_subscription* subscription);
 
 /* Ends and frees it; it may be NULL. Waits for a handler that another thread runs. */
@@ -79,7 +88,8 @@ int varve_completions_open(varve_completions** completions, int* descriptor);
 void varve_completions_close(varve_completions* completions);
 
 /* Like varve_append_async, varve_reader_watch and varve_watch_room. After VARVE_OK there will be
- * one completion with `tag`, unless the watch is closed first. Closing removes no queued one. */
+ * one completion with `tag`, unless the watch is closed first. Closing removes no queued one.
+ * Errors: those of these three. The `status` of an append may leave its outcome unknown. */
 int varve_completions_append(varve_completions* completions, uint64_t tag, varve_log* log,
                              const varve_record* records, size_t count,
                              const varve_append_options* options);
@@ -95,7 +105,7 @@ typedef struct varve_completion {
 } varve_completion;
 
 /* Sets *completion to the oldest result, or returns VARVE_END. It never waits. Once the descriptor
- * is readable, call it until VARVE_END. -ENOMEM: a result was dropped. */
+ * is readable, call it until VARVE_END. Errors: -ENOMEM (a result was dropped). */
 int varve_completions_next(varve_completions* completions, varve_completion* completion);
 
 #ifdef __cplusplus

@@ -62,11 +62,13 @@ typedef struct varve_log varve_log;
 int varve_open(const char* directory, const char* const* settings, varve_log** log);
 
 /* Makes all records durable, closes the log and frees it, also if it returns an error. `log` may be
- * NULL. Its readers stay usable, and those that wait return VARVE_ERROR_CLOSED. */
+ * NULL. Its readers stay usable, and those that wait return VARVE_ERROR_CLOSED.
+ * Errors: FAILED, NO_SPACE, an errno. Records that were not yet durable may then be lost. */
 int varve_close(varve_log* log);
 
 /* Closes the log but does not free it, so other threads may be using it: their calls finish or return
- * VARVE_ERROR_CLOSED. It may be repeated. Call varve_close when they are done. */
+ * VARVE_ERROR_CLOSED. It may be repeated. Call varve_close when they are done.
+ * Errors: as varve_close. */
 int varve_shutdown(varve_log* log);
 
 /* What an append survives once it has returned. */
@@ -77,9 +79,15 @@ enum {
 
 /* Appends `count` records, at least one, as an atomic batch with consecutive offsets. Sets
  * *first_offset unless that is NULL.
- * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, FULL, READ_ONLY,
- * UNSUPPORTED_FORMAT (the log needs a key).
- * After FAILED or -ENOMEM the batch may or may not be in the log. */
+ *
+ * Errors that leave the outcome unknown: FAILED, -ENOMEM, INTERNAL. The whole batch is in the log
+ * or none of it, so a retry can store it twice. To find out, reopen the log and read its last
+ * records.
+ *
+ * Errors that append nothing: NO_SPACE and FULL (retry when there is room), BATCH_TOO_LARGE,
+ * INVALID_ARGUMENT (also for a record without a key, with the setting compaction), READ_ONLY,
+ * CLOSED, UNSUPPORTED_FORMAT (the log needs an encryption key), OFFSET_OUT_OF_RANGE (no offsets are
+ * left), CORRUPT (a foreign file has the next segment's name), another errno such as -EMFILE. */
 int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
                  uint64_t* first_offset);
 
@@ -94,15 +102,17 @@ typedef struct varve_append_options {
   int64_t room_timeout_ms; /* How long to wait for a full log or disk. Negative: no limit. */
 } varve_append_options;
 
-/* Like varve_append. `options` may be NULL. Its conditions are checked atomically with the append;
- * after VARVE_ERROR_CONFLICT nothing was appended. */
+/* Like varve_append. `options` may be NULL. Its conditions are checked atomically with the append.
+ * Errors: CONFLICT (nothing was appended), and those of varve_append, after some of which the
+ * outcome is unknown. */
 int varve_append_with(varve_log* log, const varve_record* records, size_t count,
                       const varve_append_options* options, uint64_t* first_offset);
 
 /* The epoch that new records get; 0 if `log` is NULL. */
 uint32_t varve_epoch(const varve_log* log);
 
-/* Makes every record appended before the call durable. Errors: FAILED, READ_ONLY. */
+/* Makes every record appended before the call durable.
+ * Errors: FAILED (records that were not yet durable may be lost), READ_ONLY, CLOSED. */
 int varve_sync(varve_log* log);
 
 /* The offsets of the first record, of the next append, and of the first record that is not durable.
@@ -117,19 +127,20 @@ int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset
 
 /* Durably removes the records below `new_start`. Pins do not prevent it.
  * Errors: OFFSET_OUT_OF_RANGE above the end offset, INVALID_ARGUMENT above a checkpoint, FAILED,
- * READ_ONLY. */
+ * READ_ONLY, CLOSED, an errno. */
 int varve_truncate_prefix(varve_log* log, uint64_t new_start);
 
 /* Durably and atomically removes the records from `new_end` on. Pins above it move to it, and readers
  * beyond it fail with OFFSET_OUT_OF_RANGE until they seek.
- * Errors: OFFSET_OUT_OF_RANGE, INVALID_ARGUMENT (compacted beyond it), NO_SPACE, FAILED, READ_ONLY. */
+ * Errors: OFFSET_OUT_OF_RANGE, INVALID_ARGUMENT (compacted beyond it, or it is below a
+ * checkpoint), CORRUPT, UNSUPPORTED_FORMAT, NO_SPACE, FAILED, READ_ONLY, CLOSED, an errno. */
 int varve_truncate_suffix(varve_log* log, uint64_t new_end);
 
 /* ---- Compaction ------------------------------------------------------------------------------ */
 
 /* Seals the active segment if it has records, so that compaction and retention can use it. Unless
  * `sealed_end` is NULL, sets it to an offset below which all records are in sealed segments.
- * Errors: NO_SPACE, FAILED, READ_ONLY. */
+ * Errors: NO_SPACE, FAILED, READ_ONLY, CLOSED, an errno. */
 int varve_roll(varve_log* log, uint64_t* sealed_end);
 
 /* What compaction did to the sealed segments, or would do. */
@@ -149,7 +160,8 @@ enum { VARVE_COMPACT_DRY_RUN = 1 }; /* Only report. It also works on a read-only
 /* Keeps only the latest record of each key in the sealed segments, at its offset. Call varve_roll
  * first to include the newest records. Appends and reads go on, and an error loses nothing. `flags`
  * is 0 or VARVE_COMPACT_DRY_RUN. `report` may be NULL.
- * Errors: NO_SPACE, READ_ONLY, UNSUPPORTED_FORMAT, an errno. */
+ * Errors: INVALID_ARGUMENT (the log is a replica), UNSUPPORTED_FORMAT, NO_SPACE, FAILED, READ_ONLY,
+ * CLOSED, an errno. */
 int varve_compact(varve_log* log, uint32_t flags, varve_compaction_report* report);
 
 #ifdef __cplusplus

@@ -25,23 +25,27 @@ enum { VARVE_PIN_KEEP_EXPIRY = -1 };
  * bytes and no control characters. Retention ignores the pin once it has not moved for
  * `expire_after_ms`; 0 means never. VARVE_PIN_KEEP_EXPIRY keeps that time, which is 0 for a new pin.
  * A read-only log may set pins if the writer has the setting reader_pins; that syncs no records.
- * Errors: INVALID_ARGUMENT, OFFSET_OUT_OF_RANGE, NO_SPACE, FAILED, READ_ONLY, TIMED_OUT. */
+ * Errors: INVALID_ARGUMENT, OFFSET_OUT_OF_RANGE, NO_SPACE, FAILED, READ_ONLY, TIMED_OUT, CLOSED, an
+ * errno. */
 int varve_pin_set(varve_log* log, const char* name, uint64_t offset, int64_t expire_after_ms);
 
-/* Sets *offset to the pin's, or returns VARVE_NOT_FOUND and leaves *offset unchanged. */
+/* Sets *offset to the pin's, or returns VARVE_NOT_FOUND and leaves *offset unchanged.
+ * Errors: CORRUPT, CLOSED, an errno. */
 int varve_pin_get(const varve_log* log, const char* name, uint64_t* offset);
 
 /* Durably removes the pin. Succeeds if there is none. Errors: FAILED, READ_ONLY, LOCKED (it is
- * the position of an open named reader). */
+ * the position of an open named reader), CLOSED, an errno. */
 int varve_pin_remove(varve_log* log, const char* name);
 
 /* `pin` is valid until the visitor returns. The visitor may use the log. It must not call longjmp. */
 typedef void (*varve_pin_visitor)(void* context, const varve_pin* pin);
 
-/* Calls `visit` on this thread with each pin, in the order of their names. `context` may be NULL. */
+/* Calls `visit` on this thread with each pin, in the order of their names. `context` may be NULL.
+ * Errors: CORRUPT, CLOSED, an errno. */
 int varve_pin_list(const varve_log* log, varve_pin_visitor visit, void* context);
 
-/* The same without a callback: a copy of all pins. Sets *pins, to NULL on an error. */
+/* The same without a callback: a copy of all pins. Sets *pins, to NULL on an error.
+ * Errors: CORRUPT, CLOSED, an errno. */
 typedef struct varve_pins varve_pins;
 int varve_log_pins(const varve_log* log, varve_pins** pins);
 void varve_pins_free(varve_pins* pins); /* It may be NULL. */

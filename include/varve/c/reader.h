@@ -12,6 +12,17 @@
 extern "C" {
 #endif
 
+/* Sets *record to a copy of the record at exactly `offset`, or to NULL on an error. Any thread may
+ * read it, or free it with varve_record_free, and it may outlive its log. A reader is faster for
+ * consecutive records.
+ * Errors: OFFSET_OUT_OF_RANGE (also if compaction has removed the record, or a replica has not
+ * committed it), CORRUPT, UNSUPPORTED_FORMAT (a codec or key is missing), an errno. */
+int varve_read_one(const varve_log* log, uint64_t offset, const varve_record_view** record);
+
+/* Frees a record from varve_read_one, which may be NULL. Never pass one that a reader or handler
+ * lends. */
+void varve_record_free(const varve_record_view* record);
+
 /* A cursor over a log, for one thread at a time. It may outlive its log. */
 typedef struct varve_reader varve_reader;
 
@@ -21,8 +32,16 @@ enum {
 };
 
 /* Opens a reader at the offset `from`. `flags` is 0 or one of these. The first read reports an
- * offset that is out of range. Sets *reader, to NULL on an error. */
+ * offset that is out of range. Sets *reader, to NULL on an error.
+ * Errors: INVALID_ARGUMENT. */
 int varve_reader_open(const varve_log* log, uint64_t from, uint32_t flags, varve_reader** reader);
+
+/* Like varve_reader_open, but the reader stops before the offset `until`, which may be above the
+ * end of the log. There its reads return VARVE_END without waiting, and varve_reader_offset is at
+ * least `until`. A seek keeps the limit.
+ * Errors: INVALID_ARGUMENT (`until` is below `from`). */
+int varve_reader_open_until(const varve_log* log, uint64_t from, uint64_t until, uint32_t flags,
+                            varve_reader** reader);
 
 /* Frees the reader, which may be NULL. */
 void varve_reader_close(varve_reader* reader);
@@ -39,7 +58,8 @@ void varve_reader_close(varve_reader* reader);
  * and then FAILED. */
 int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
 
-/* Moves the reader, so that it reads `offset` next. */
+/* Moves the reader, so that it reads `offset` next.
+ * Errors: none. The next read reports an offset that is out of range. */
 int varve_reader_seek(varve_reader* reader, uint64_t offset);
 
 /* The offset that the reader reads next; 0 if `reader` is NULL. */
@@ -73,11 +93,12 @@ int varve_log_open_reader(varve_log* log, const char* name, uint64_t start, uint
 /* Stores varve_reader_offset as the position. The last record or block stays valid. If a
  * crash or a suffix truncation removes records below it, the position moves back to the first one.
  * Errors: that of the last read, INVALID_ARGUMENT (the reader has no name), OFFSET_OUT_OF_RANGE,
- * CLOSED, FAILED, an errno. */
+ * CLOSED, FAILED, an errno. After the last two, either position may be stored. */
 int varve_reader_commit(varve_reader* reader);
 
 /* Stores `offset` instead, that of the first unfinished record, also after a failed read.
- * INVALID_ARGUMENT: it is above varve_reader_offset. */
+ * Errors: INVALID_ARGUMENT (it is above varve_reader_offset), and the others of
+ * varve_reader_commit. */
 int varve_reader_commit_at(varve_reader* reader, uint64_t offset);
 
 /* How many records the named reader has skipped since it was opened, because they were deleted before
@@ -87,7 +108,7 @@ uint64_t varve_reader_dropped(const varve_reader* reader);
 /* Durably removes the position. Succeeds if there is none. Errors: as varve_log_open_reader. */
 int varve_log_remove_reader(varve_log* log, const char* name);
 
-/* Like varve_log_pins, for the positions. */
+/* Like varve_log_pins, for the positions. Errors: CORRUPT, CLOSED, an errno. */
 int varve_log_readers(const varve_log* log, varve_pins** readers);
 
 /* ---- Blocks ---------------------------------------------------------------------------------- */

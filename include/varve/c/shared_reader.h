@@ -16,7 +16,8 @@ extern "C" {
  * it, but none may use it during or after varve_shared_reader_close. It may outlive its log. */
 typedef struct varve_shared_reader varve_shared_reader;
 
-/* Arguments and errors: as varve_log_open_reader. Sets *reader, to NULL on an error. */
+/* Takes the arguments of varve_log_open_reader. Sets *reader, to NULL on an error. Errors: the
+ * same. */
 int varve_shared_reader_open(varve_log* log, const char* name, uint64_t start, uint32_t flags,
                              int64_t expire_after_ms, varve_shared_reader** reader);
 
@@ -50,7 +51,8 @@ void varve_shared_reader_stop(varve_shared_reader* reader);
 /* As varve_reader_dropped. */
 uint64_t varve_shared_reader_dropped(const varve_shared_reader* reader);
 
-/* As varve_completions_watch_reader, after varve_shared_reader_take has returned VARVE_END. */
+/* As varve_completions_watch_reader, after varve_shared_reader_take has returned VARVE_END.
+ * Errors: those of varve_reader_watch. */
 int varve_completions_watch_shared_reader(varve_completions* completions, uint64_t tag,
                                           const varve_shared_reader* reader, varve_watch** watch);
 

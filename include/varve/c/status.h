@@ -31,7 +31,7 @@ enum {
 
   /* These two are not errors, and do not change varve_last_error(). */
   VARVE_END = 1000,      /* The reader has caught up. */
-  VARVE_NOT_FOUND = 1001 /* There is no such pin or checkpoint. */
+  VARVE_NOT_FOUND = 1001 /* There is no such pin, value or checkpoint. */
 };
 
 /* Describes the calling thread's last error; "" if it had none. The text belongs to the library and
@@ -47,6 +47,35 @@ int varve_last_error_damaged_offsets(uint64_t* begin, uint64_t* end);
 int varve_last_error_available_offsets(uint64_t* begin, uint64_t* end);
 /* After CONFLICT: the offset that the append would have got. */
 int varve_last_error_actual_end(uint64_t* end);
+
+/* The offsets from `begin` up to `end`, which is excluded. */
+typedef struct varve_range {
+  uint64_t begin;
+  uint64_t end;
+} varve_range;
+
+/* An error that belongs to no thread. The library allocates it. It never changes, any thread may
+ * read or free it, and it may outlive its log. A fact is NULL if the error does not have it. */
+typedef struct varve_error {
+  const char* message;                  /* As varve_last_error; never NULL. */
+  const varve_range* damaged_offsets;   /* As varve_last_error_damaged_offsets. */
+  const varve_range* available_offsets; /* As varve_last_error_available_offsets. */
+  const uint64_t* actual_end;           /* As varve_last_error_actual_end. */
+} varve_error;
+
+/* Wraps a call, so that its status and its error come back together:
+ *
+ *   return varve_error_take(varve_sync(log), error);
+ *
+ * Returns `status`. Sets *error to a copy of the call's error, or to NULL if `status` is VARVE_OK,
+ * VARVE_END or VARVE_NOT_FOUND. Free it with varve_error_free. `error` may be NULL. It also takes
+ * the status of a handler or a completion. The two calls must be on one thread: in Go, make both in
+ * one C function, and in Rust, do not await between them.
+ *
+ * Errors: none. If memory runs out, or the thread has no error with that status or it was already
+ * taken, the message says so and there are no facts. */
+int varve_error_take(int status, const varve_error** error);
+void varve_error_free(const varve_error* error); /* It may be NULL. */
 
 /* The version of the library that is running, such as "0.2.0". The text is static. */
 const char* varve_version(void);

@@ -20,7 +20,7 @@ typedef int (*varve_damage_handler)(void* context, uint64_t begin, uint64_t end)
  * if it has not applied it. Sets *reached to the offset that the state has reached, also after such
  * an error. `on_damage` and `reached` may be NULL; without `on_damage`, damage ends the replay.
  * Errors: OFFSET_OUT_OF_RANGE (`from` is above the end, or records are gone and no checkpoint
- * includes them), CORRUPT, or that of `restore`, of `apply` or of a read.
+ * includes them), CORRUPT, CLOSED, or that of `restore`, of `apply` or of a read.
  *
  * With `from` 0 and no checkpoint, it begins at the setting first_offset, as long as the log has never
  * deleted a record. */
@@ -32,7 +32,7 @@ int varve_replay_now(const varve_log* log, uint64_t from, varve_restore_handler 
 
 /* Returns 1 if a checkpoint should be stored before the next append, and otherwise 0. That is when
  * the records after the last one take `bytes_min` and as much as it does, or when the log or its disk
- * is nearly full. Returns 0 if `log` is NULL, read-only, shut down or failed. */
+ * is nearly full. Returns 0 if `log` is NULL, read-only, shut down or failed. Errors: none. */
 int varve_checkpoint_due(const varve_log* log, uint64_t bytes_min);
 
 #ifdef __cplusplus
