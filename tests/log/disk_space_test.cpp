@@ -59,6 +59,9 @@ TEST_CASE("disk space: without reuse, a trim erases its records before it return
   check_holds_only(storage, {start, {500}});
   CHECK_FALSE(has(log, SpaceState::head));
   for (const SegmentInfo& one : log.segments()) CHECK(one.file >= detail::segment_name(start));
+  // An import looks for the records after the frame that begins each segment.
+  const auto image = image_of_plain_log(memory_with(copy_files(*storage))).value();
+  while (!image->done()) REQUIRE(image->next(1U << 20U));
   CHECK(replay_start(log) == Offset{0});  // so that a replay from the beginning fails
   append_batch(log, 5);
   check_holds_only(storage, {start, {505}});

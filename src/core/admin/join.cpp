@@ -110,8 +110,9 @@ class Joiner {
     // Its first batch may have lost the records below its start. The whole one stays instead.
     VARVE_TRY_ASSIGN(const auto file, map_listed(from, first, part.log));
     MappedSource source = file->source({first.end_position});
-    VARVE_TRY_ASSIGN(const Frame frame,
-                     FrameReader(source, file->header.salt).read({segment_header_bytes}));
+    VARVE_TRY_ASSIGN(
+        const Frame frame,
+        FrameReader(source, file->header.salt).read({segment_header_bytes + begin_frame_bytes}));
     if (frame.good() && frame.end_offset() > base) {
       VARVE_TRY_ASSIGN(fits, shorten(joined_.segments.back(), frame.end_offset()));
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "varve/detail/base/clock.hpp"
@@ -61,17 +62,13 @@ class RangeCopier {
                                           : SegmentState{{shortened->end_position},
                                                          shortened->end_offset,
                                                          shortened->end_sequence});
+    if (shortened != nullptr)
+      begin_ = {shortened->next_position(), shortened->named_id(), shortened->named_end()};
     FrameFields end{end_offset_, 0, append_time_ms, 0, flag_control};
     while (walk.state().next_offset < end_offset_) {
       VARVE_TRY_ASSIGN(const Frame frame, walk.read());
       if (!frame.good() || (frame.state == FrameState::open && frame.count == 0))
         return damaged(frame);
-      if (shortened != nullptr && to_.position().value == segment_header_bytes) {
-        const BeginBody begin{shortened->next_position(), shortened->named_id(),
-                              shortened->named_end()};
-        VARVE_TRY(to_.append(FrameFields::like(frame.header, flag_control), encode(begin), 0,
-                             sync_lag_unknown, no_time));
-      }
       walk.accept(frame);
       VARVE_TRY_ASSIGN(end.sequence, copy_frame(frame, walk.state()));
       end.epoch = frame.header.epoch;
@@ -84,7 +81,9 @@ class RangeCopier {
   }
 
   // Copies all frames from the one at which `walk` stands.
-  Result<void> copy_rest(SegmentWalk walk, Position end) {
+  Result<void> copy_rest(SegmentWalk walk, const SegmentMeta& segment) {
+    begin_ = {segment.base_position, 0, 0};
+    const Position end{segment.end_position};
     while (walk.state().position < end) {
       VARVE_TRY_ASSIGN(const Frame frame, walk.read());
       if (!frame.good()) return damaged(frame);
@@ -105,6 +104,14 @@ class RangeCopier {
                                         " is damaged; truncate at or below it, or run salvage");
   }
 
+  // Every segment has this control frame before its first other one, whose header is `first`.
+  Result<void> begin_segment(const FrameHeader& first) {
+    const std::optional<BeginBody> begin = std::exchange(begin_, std::nullopt);
+    if (!begin) return {};
+    return to_.append(FrameFields::like(first, flag_control), encode(*begin), 0, sync_lag_unknown,
+                      no_time);
+  }
+
   // `after` is the state of the walk after the frame. Returns the next sequence number.
   Result<std::uint64_t> copy_frame(const Frame& frame, const SegmentState& after) {
     const FrameHeader& header = frame.header;
@@ -112,11 +119,13 @@ class RangeCopier {
     if (after.next_offset <= end_offset_ && frame.state == FrameState::sealed &&
         !can_cut(options_, frame, begin_offset_)) {
       const std::uint32_t span = header.is_compacted() ? header.sync_lag : sync_lag_unknown;
+      VARVE_TRY(begin_segment(header));
       VARVE_TRY(to_.append(fields, frame.body, frame.count, span, after.newest_ms));
       return after.next_sequence;
     }
     if (!header.is_control()) return copy_records(frame);
     // The only control frame that covers offsets is the gap that salvage writes.
+    VARVE_TRY(begin_segment(header));
     VARVE_TRY(to_.append(fields, encode(GapBody{end_offset_, after.next_sequence}), 0,
                          sync_lag_unknown, no_time));
     return after.next_sequence;
@@ -157,6 +166,7 @@ class RangeCopier {
       cut_sequence_ = shortened.header.sequence;
     }
     (frame.header.is_compacted() ? shortened.header.sync_lag : shortened.count) = span;
+    VARVE_TRY(begin_segment(shortened.header));
     FrameMerger merger(to_, options_.codecs, options_.compression, options_.cipher.get());
     VARVE_TRY(merger.add(shortened, frame, judged));
     VARVE_TRY(merger.flush());
@@ -169,6 +179,7 @@ class RangeCopier {
   const std::uint64_t end_offset_;
   const std::uint64_t begin_offset_;
   std::optional<std::uint64_t> cut_sequence_;
+  std::optional<BeginBody> begin_;  // until it is written; none if the original's is copied
 };
 
 // Ends the segment before the frame with the last record below `end_offset`. The copy of that frame
@@ -342,11 +353,7 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
                          {first.position, first.header.base_offset, first.header.sequence});
   RangeCopier copier(options, *from.file(), output, segment.end_offset, base);
   auto copied = file->allocate(from.end() - first.position);  // a full disk says so before it fills
-  if (copied && is_replica)                                   // entries are looked for after it
-    copied =
-        output.append(FrameFields::like(first.header, flag_control),
-                      encode(BeginBody{meta.base_position, 0, 0}), 0, sync_lag_unknown, no_time);
-  if (copied) copied = copier.copy_rest(walk, from.end());
+  if (copied) copied = copier.copy_rest(walk, segment);
   if (copied) copied = file->resize(output.position().value);
   if (copied) copied = output.finish();
   if (!copied) {
