@@ -10,7 +10,7 @@ from pathlib import Path
 
 # The process has one copy of these libraries, and their inline functions belong to that copy.
 LINKED = {"std", "__gnu_cxx", "__cxxabiv1", "__pstl", "fmt", "pugi", "re2", "grpc", "google",
-          "absl"}
+          "absl", "simdjson"}
 # nm cannot demangle every constrained template. N and a length begin a name outside std.
 MANGLED_STD = re.compile(r"_ZZ?(N[KRO]*)?(St|9__gnu_cxx)")
 MANGLED_NAMESPACE = re.compile(r"N[KRO]*(\d+)(?=(\w+))")
