@@ -7,7 +7,7 @@ from conan.tools.build import check_min_cppstd, stdcpp_library
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, load, rmdir
 
-required_conan_version = ">=2.0"
+required_conan_version = ">=2.0.9"
 
 JSON = ["fmt", "nlohmann_json", "simdjson", "utfcpp"]
 
@@ -39,14 +39,14 @@ VERSIONS = {
     "cli11": ">=2.1 <3",
     "crc32c": ">=1.1.1 <2",
     "date": ">=3.0.1 <4",
-    "fmt": ">=9",
+    "fmt": ">=9 <13",
     "isa-l": ">=2.30 <3",
     "lz4": ">=1.9 <2",
     "nlohmann_json": ">=3.11 <4",
     "openssl": ">=3 <4",
-    "protobuf": ">=3.21",
+    "protobuf": ">=3.21 <8",
     "pugixml": ">=1.11 <2",
-    "re2": ">=20220601",
+    "re2": ">=20220601 <20270101",
     "simdjson": ">=3.0.1 <5",
     "snappy": ">=1.1 <2",
     "utfcpp": ">=3.2 <5",
@@ -142,7 +142,7 @@ class VarveConan(ConanFile):
         for package, versions in VERSIONS.items():
             if package in needed:
                 traits = {"headers": True, "libs": False} if package in HEADERS_ONLY else {}
-                wanted = f"[{versions}]" if versions.startswith(">") else versions
+                wanted = f"[{versions}]" if versions.startswith((">", "~")) else versions
                 self.requires(f"{package}/{wanted}", **traits)
 
     def build_requirements(self):

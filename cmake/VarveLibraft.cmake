@@ -65,10 +65,10 @@ if(VARVE_LIBRAFT STREQUAL "fetch")
             DESTINATION "${CMAKE_INSTALL_DOCDIR}/third-party")
   endif()
 elseif(VARVE_LIBRAFT STREQUAL "package")
-  find_package(varve-libraft CONFIG REQUIRED)
-  set(libraft_target varve-libraft::varve-libraft)
+  find_package(unofficial-varve-libraft CONFIG REQUIRED)
+  set(libraft_target unofficial::varve-libraft::varve-libraft)
   get_target_property(raft_INCLUDE_DIR ${libraft_target} INTERFACE_INCLUDE_DIRECTORIES)
-  set(libraft_dependencies FIND_STATIC_DEPENDENCIES "varve-libraft CONFIG"
+  set(libraft_dependencies FIND_STATIC_DEPENDENCIES "unofficial-varve-libraft CONFIG"
                            PKG_CONFIG_STATIC_REQUIRES varve-libraft)
 else()
   find_package(raft MODULE REQUIRED)

@@ -48,7 +48,9 @@ if(PROJECT_IS_TOP_LEVEL)
   install(TARGETS varve_libraft EXPORT libraft ARCHIVE DESTINATION lib INCLUDES DESTINATION include/varve-libraft)
   install(FILES "${PROJECT_BINARY_DIR}/include/raft.h" DESTINATION include/varve-libraft)
   set_target_properties(varve_libraft PROPERTIES EXPORT_NAME varve-libraft)
-  install(EXPORT libraft FILE varve-libraft-config.cmake NAMESPACE varve-libraft:: DESTINATION share/varve-libraft)
+  # vcpkg wants this prefix for a package that libraft itself does not have.
+  install(EXPORT libraft FILE unofficial-varve-libraft-config.cmake NAMESPACE unofficial::varve-libraft::
+          DESTINATION share/unofficial-varve-libraft)
   file(CONFIGURE OUTPUT varve-libraft.pc @ONLY CONTENT [[
 prefix=${pcfiledir}/../..
 

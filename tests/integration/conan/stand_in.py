@@ -6,9 +6,9 @@ from conan.errors import ConanInvalidConfiguration
 # name: version, CMake package, CMake target, libraries, {component: (target, libraries)}.
 # Without a CMake package the system's own is used: it has the protobuf compiler.
 PACKAGES = {
-    "asio": ("1.22.1", "asio", "asio::asio", [], {}),
+    "asio": ("1.30.2", "asio", "asio::asio", [], {}),
     "boost": ("1.81.0", "Boost", "boost::boost", [], {"headers": ("Boost::headers", [])}),
-    "cli11": ("2.1.2", "CLI11", "CLI11::CLI11", [], {}),
+    "cli11": ("2.4.1", "CLI11", "CLI11::CLI11", [], {}),
     "crc32c": ("1.1.2", "Crc32c", "Crc32c::crc32c", ["crc32c"], {}),
     "date": ("3.0.1", "date", "date::date", [], {}),
     "fmt": ("12.0.0", "fmt", "fmt::fmt", ["fmt"], {}),

@@ -10,7 +10,7 @@ vcpkg_extract_source_archive(SOURCE_PATH ARCHIVE "${archive}")
 
 vcpkg_cmake_configure(SOURCE_PATH "${CURRENT_PORT_DIR}" OPTIONS "-DLIBRAFT_SOURCE_DIR=${SOURCE_PATH}")
 vcpkg_cmake_install()
-vcpkg_cmake_config_fixup()
+vcpkg_cmake_config_fixup(PACKAGE_NAME unofficial-varve-libraft)
 vcpkg_fixup_pkgconfig()
 file(REMOVE_RECURSE "${CURRENT_PACKAGES_DIR}/debug/include" "${CURRENT_PACKAGES_DIR}/debug/share")
 

@@ -5,7 +5,7 @@ from conan import ConanFile
 from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, get, load, rmdir, save
 
-required_conan_version = ">=2.0"
+required_conan_version = ">=2.0.9"
 
 
 class VarveLibraftConan(ConanFile):  # type: ignore[misc]  # Conan has no type information
@@ -52,5 +52,7 @@ class VarveLibraftConan(ConanFile):  # type: ignore[misc]  # Conan has no type i
             rmdir(self, os.path.join(self.package_folder, generated_by_conan))
 
     def package_info(self) -> None:
+        self.cpp_info.set_property("cmake_file_name", "unofficial-varve-libraft")
+        self.cpp_info.set_property("cmake_target_name", "unofficial::varve-libraft::varve-libraft")
         self.cpp_info.libs = ["varve_libraft"]
         self.cpp_info.includedirs = ["include/varve-libraft"]
