@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes to build/dist what users download: the source archive, the single header, the Debian
-packages, the portable command, the wheel, the Helm chart, the recipes for Conan and vcpkg, the
-manual, and their checksums."""
+packages, the portable command, the wheel, the Helm chart, the recipes for Conan and vcpkg, a git
+registry for vcpkg, the manual, and their checksums."""
 
 import argparse
 import hashlib
@@ -26,6 +26,9 @@ def arguments() -> argparse.Namespace:
                         help="the folder in which the files will be published; the recipes "
                              "download the source archive from there (default: build/dist)")
     parser.add_argument("--homepage", metavar="URL", help="the project's page (default: --url)")
+    parser.add_argument("--registry", metavar="REPOSITORY",
+                        help="the vcpkg registry of the earlier releases, as git clone takes it; "
+                             "the new one continues its history (default: start a new one)")
     return parser.parse_args()
 
 
@@ -60,6 +63,14 @@ def write_sources(options: argparse.Namespace, version: str, work: Path, results
               "--url", f"{options.url.rstrip('/')}/{source.name}",
               "--homepage", options.homepage or options.url, recipes)
     write_archive(recipes, results / f"{recipes.name}.tar.gz")
+    registry = work / "registry"
+    if options.registry:
+        output_of("git", "clone", "--quiet", "--", options.registry, registry)
+    baseline = output_of(sys.executable, ROOT / "packaging/vcpkg/add_to_registry.py",
+                         recipes / "ports", registry)
+    git("-C", registry, "bundle", "create", "--quiet",
+        results / f"varve-vcpkg-registry-{version}.bundle", "HEAD", "--branches")
+    say(f"the baseline of the vcpkg registry is {baseline.strip()}")
 
 
 def write_manual(version: str, work: Path, results: Path) -> None:

@@ -26,4 +26,6 @@ case $(tar --version) in
 esac
 (cd "$copy" && find . ! -type d | LC_ALL=C sort |
   COPYFILE_DISABLE=1 tar -cf - --format=ustar --numeric-owner "$user" 0 "$group" 0 -T -) >"$1/varve/sources.tar"
-echo "wrote $1/varve; install it with: vcpkg install varve --overlay-ports=$1"
+echo "wrote $1/varve; add $1 to the overlay-ports of your manifest, or run:"
+# Without --classic, vcpkg refuses this in or below a folder with a manifest, such as the checkout.
+echo "  vcpkg install --classic varve --overlay-ports=$1"

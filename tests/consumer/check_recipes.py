@@ -1,7 +1,11 @@
-"""Every module is a Conan option and a vcpkg feature."""
+"""Every module is a Conan option and a vcpkg feature, and the recipes can be published."""
 
+import ast
 import json
 import re
+import subprocess
+import tarfile
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -44,6 +48,63 @@ class Recipes(unittest.TestCase):
         # Crc32c replaces ISA-L only on request, and Debian 12 has no package of it.
         self.assertEqual(required - set(re.findall(r"set\(debian_(\w+)", table)),
                          {"Threads", "Crc32c"})
+
+
+def run(*command):
+    return subprocess.run(command, check=True, text=True, capture_output=True).stdout.strip()
+
+
+class Published(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.registry = self.folder / "registry"
+        self.manifest = self.folder / "ports/varve/vcpkg.json"
+
+    def make_recipes(self, *options):
+        archive = self.folder / "sources.tar.gz"
+        with tarfile.open(archive, "w:gz") as tar:
+            tar.add(ROOT / "include/varve/version.hpp", "varve/include/varve/version.hpp")
+        run(ROOT / "packaging/make_recipes.py", "--archive", archive, "--url", archive.as_uri(),
+            "--homepage", self.folder.as_uri(), *options, self.folder)
+
+    def add_to_registry(self):
+        return run(ROOT / "packaging/vcpkg/add_to_registry.py", self.folder / "ports",
+                   self.registry)
+
+    def test_conan_gets_a_cmake_and_no_open_range(self):
+        self.make_recipes()
+        for name in "varve-libraft", "varve":
+            recipe = (self.folder / f"recipes/{name}/all/conanfile.py").read_text()
+            ast.parse(recipe)
+            self.assertIn('tool_requires("cmake/', recipe)
+        self.assertEqual(re.findall(r'^    "(.+)": ">[^<]*"', recipe, re.M), [])
+
+    def test_without_raft_nothing_needs_libraft(self):
+        self.make_recipes("--without-raft")
+        for file in [*self.folder.glob("ports/*/*"), *self.folder.glob("recipes/*/all/*.py")]:
+            self.assertNotRegex(file.read_text(), "varve-libraft|WITH_RAFT|WITH_CLUSTER")
+        self.assertEqual(set(json.loads(self.manifest.read_text())["features"]),
+                         PARTS - {"raft", "cluster"})
+
+    def test_the_registry_keeps_each_version_as_it_was(self):
+        self.make_recipes()
+        first = self.add_to_registry()
+        self.assertEqual(self.add_to_registry(), first)
+        manifest = json.loads(self.manifest.read_text())
+        self.manifest.write_text(json.dumps(manifest | {"description": "Another"}))
+        with self.assertRaises(subprocess.CalledProcessError) as refused:
+            self.add_to_registry()
+        self.assertIn('set "port-version" to 1', refused.exception.stderr)
+
+        self.manifest.write_text(json.dumps(manifest | {"version": "99.0.0"}))
+        second = self.add_to_registry()
+        versions = json.loads((self.registry / "versions/v-/varve.json").read_text())["versions"]
+        trees = [run("git", "-C", self.registry, "rev-parse", f"{commit}:ports/varve")
+                 for commit in (second, first)]
+        self.assertEqual([one["git-tree"] for one in versions], trees)
+        self.assertEqual([one["version"] for one in versions], ["99.0.0", manifest["version"]])
+        baseline = json.loads((self.registry / "versions/baseline.json").read_text())
+        self.assertEqual(baseline["default"]["varve"]["baseline"], "99.0.0")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import tarfile
+import tempfile
 import unittest
 import zipfile
 from pathlib import Path
@@ -55,6 +56,13 @@ class Files(unittest.TestCase):
                              ("ports/varve/portfile.cmake", hashlib.sha512)):
             self.assertIn(digest(source.read_bytes()).hexdigest(), recipes[name].decode())
             self.assertIn(f"/{source.name}\"", recipes[name].decode())
+
+    def test_the_vcpkg_registry_has_the_port_of_the_recipes(self):
+        with tempfile.TemporaryDirectory() as clone:
+            subprocess.run(["git", "clone", "--quiet", only("varve-vcpkg-registry-*"), clone],
+                           check=True)
+            self.assertEqual(Path(clone, "ports/varve/portfile.cmake").read_bytes(),
+                             files_in("varve-recipes-*")["ports/varve/portfile.cmake"])
 
     def test_the_single_header_has_its_licences(self):
         text = only("varve.hpp").read_text()
