@@ -40,7 +40,8 @@ function(expect what actual expected)
 endfunction()
 
 # varve's headers and sources have padding, and hello.cpp has none.
-add_compile_options(-Wall -Wextra -Werror -Werror=padded)
+set(warnings -Wall -Wextra -Werror -Werror=padded)
+add_compile_options(${warnings})
 
 take_snapshot(before)
 add_subdirectory(../../.. varve)
@@ -62,7 +63,7 @@ expect("tests of varve" "${tests}" "")
 foreach(property IN ITEMS COMPILE_OPTIONS LINK_OPTIONS INTERFACE_COMPILE_OPTIONS INTERFACE_LINK_OPTIONS)
   set(expected_${property} "value-NOTFOUND")
 endforeach()
-set(expected_COMPILE_OPTIONS -w)
+set(expected_COMPILE_OPTIONS ${warnings} -w)
 if(NOT BUILD_SHARED_LIBS) # only what drops unused code
   list(APPEND expected_COMPILE_OPTIONS -ffunction-sections -fdata-sections)
   set(expected_INTERFACE_LINK_OPTIONS "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_KEEP_SECTIONS>>>:LINKER:--gc-sections>")
