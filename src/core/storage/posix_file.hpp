@@ -32,9 +32,10 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
 
   Result<std::uint64_t> size() const override {
     VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
-    const auto status = status_of(fd_, path_);
-    if (!status) return status.error();
-    return static_cast<std::uint64_t>(status->st_size);
+    // Each new reader asks, and fstat takes twice as long. No other call uses the file's position.
+    const off_t end = ::lseek(fd_.get(), 0, SEEK_END);
+    if (end < 0) return failure(path_, "get the size");
+    return static_cast<std::uint64_t>(end);
   }
 
   Result<std::size_t> read_at(Position position, std::span<std::byte> out) const override {
