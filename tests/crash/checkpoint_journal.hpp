@@ -19,8 +19,13 @@ class CheckpointJournal {
   };
 
   Result<CheckpointInfo> store(Log& log, const Checkpoint& next, Offset keep_from) {
-    return change(next,
-                  [&] { return log.checkpoint(next.offset, bytes(next.state), {keep_from}); });
+    // A handler's state is written into the reserve, and a small one without a handler beside it.
+    const auto save = [&](CheckpointWriter& writer) { return writer.write(bytes(next.state)); };
+    return change(next, [&] {
+      return next.offset.value % 2 == 0
+                 ? log.checkpoint(next.offset, save, {keep_from})
+                 : log.checkpoint(next.offset, bytes(next.state), {keep_from});
+    });
   }
 
   Result<void> remove(Log& log) {

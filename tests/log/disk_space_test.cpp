@@ -284,6 +284,23 @@ TEST_CASE("disk space: a default write-ahead log stores checkpoints on a full di
   CHECK(text(copy_files(*disk).at("CHECKPOINT.spare")).find("sss") == std::string_view::npos);
 }
 
+TEST_CASE("disk space: a small checkpoint leaves a small reserve, and shrinks a large one",
+          "[space]") {
+  const auto disk = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(disk, manual());
+  const auto reserve_bytes = [&] { return disk->stat("CHECKPOINT.spare").value().size; };
+  REQUIRE(log.checkpoint({0}, bytes(std::string(3'000'000, 's'))));
+  REQUIRE(reserve_bytes() > 3'000'000);
+  REQUIRE(log.checkpoint({0}, bytes("first")));
+  const std::uint64_t small = reserve_bytes();
+  CHECK(small < 2'000'000);
+  const std::uint64_t renames = disk->calls(StorageOp::rename);
+  REQUIRE(log.checkpoint({0}, bytes("second")));
+  CHECK(disk->calls(StorageOp::rename) == renames);
+  CHECK(reserve_bytes() == small);
+  CHECK(log.last_checkpoint().value().value().read_all().value() == "second");
+}
+
 TEST_CASE("disk space: a first checkpoint as large as the records fits a full disk", "[space]") {
   const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 64U << 20U);
   Log log = open_log(disk, manual());

@@ -237,9 +237,12 @@ struct Log::Impl {
   // Of a writer; see log_values.cpp.
   Result<void> renew_values();
   Result<void> import_values(detail::PackedValues packed);
+  Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
+                                    const CheckpointOptions& options, bool spares_reserve) const;
   Result<detail::CheckpointMeta> write_checkpoint(const detail::CheckpointMeta& like,
                                                   const Cipher* cipher, const SaveHandler& save,
-                                                  const detail::PrefixTrimmer::Check& check) const;
+                                                  const detail::PrefixTrimmer::Check& check,
+                                                  bool uses_reserve = true) const;
   Result<void> close();
   void end() noexcept;
   static void destroy(std::unique_ptr<Impl>& impl) noexcept;
