@@ -26,22 +26,39 @@ inline constexpr auto base64_values = [] {
 // Writes the canonical form: the standard alphabet, with padding.
 inline std::string to_base64(std::string_view raw) {
   std::string out((raw.size() + 2) / 3 * 4, '=');
-  std::size_t size = 0;
-  std::uint32_t group = 0;
-  unsigned bits = 0;
-  for (const char c : raw) {
-    group = group << 8 | static_cast<unsigned char>(c);
-    for (bits += 8; bits >= 6; bits -= 6) out[size++] = base64_digits[group >> (bits - 6) & 0x3F];
+  char* to = out.data();
+  const auto byte = [&raw](std::size_t i) -> std::uint32_t {
+    return static_cast<unsigned char>(raw[i]);
+  };
+  for (; raw.size() >= 3; raw.remove_prefix(3), to += 4) {
+    const std::uint32_t group = byte(0) << 16 | byte(1) << 8 | byte(2);
+    to[0] = base64_digits[group >> 18];
+    to[1] = base64_digits[group >> 12 & 0x3F];
+    to[2] = base64_digits[group >> 6 & 0x3F];
+    to[3] = base64_digits[group & 0x3F];
   }
-  if (bits > 0) out[size] = base64_digits[group << (6 - bits) & 0x3F];
+  if (raw.empty()) return out;
+  const std::uint32_t group = byte(0) << 16 | (raw.size() == 2 ? byte(1) << 8 : 0);
+  for (std::size_t i = 0; i <= raw.size(); ++i) to[i] = base64_digits[group >> (18 - 6 * i) & 0x3F];
   return out;
 }
 
 // Also accepts the URL-safe alphabet, any padding or none, and the line breaks of base64(1).
 inline std::optional<std::string> from_lenient_base64(std::string_view encoded) {
   encoded = encoded.substr(0, encoded.find_last_not_of("=\r\n") + 1);
-  std::string out;
-  out.reserve(encoded.size() * 3 / 4);
+  std::string out(encoded.size() * 3 / 4, '\0');
+  char* to = out.data();
+  const auto digit = [&encoded](std::size_t i) -> std::uint32_t {
+    return base64_values[static_cast<unsigned char>(encoded[i])];
+  };
+  // Four digits at a time, up to the first other character.
+  for (; encoded.size() >= 4 && (digit(0) | digit(1) | digit(2) | digit(3)) < 64; to += 3) {
+    const std::uint32_t four = digit(0) << 18 | digit(1) << 12 | digit(2) << 6 | digit(3);
+    encoded.remove_prefix(4);
+    to[0] = static_cast<char>(four >> 16);
+    to[1] = static_cast<char>(four >> 8 & 0xFF);
+    to[2] = static_cast<char>(four & 0xFF);
+  }
   std::uint32_t group = 0;
   unsigned bits = 0;
   for (const char c : encoded) {
@@ -52,9 +69,10 @@ inline std::optional<std::string> from_lenient_base64(std::string_view encoded) 
     bits += 6;
     if (bits < 8) continue;
     bits -= 8;
-    out += static_cast<char>(group >> bits & 0xFF);
+    *to++ = static_cast<char>(group >> bits & 0xFF);
   }
   if (bits == 6) return std::nullopt;
+  out.resize(static_cast<std::size_t>(to - out.data()));
   return out;
 }
 
