@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
 #include <new>
 #include <utility>
 #include <vector>
@@ -34,6 +35,33 @@ const char* control_character_in_string(std::string_view text) {
     escaped = !escaped && c == '\\';
   }
   return text.data();
+}
+
+// True only if no name occurs twice. The lengths and first bytes of a few names usually show that.
+bool differ_at_a_glance(const JsonValue& object) {
+  std::uint64_t seen = 0;
+  for (const JsonValue& field : object) {
+    const std::string_view name = field.name;
+    const std::size_t mark =
+        name.empty() ? 0 : 8 * name.size() + static_cast<unsigned char>(name[0]);
+    const std::uint64_t bit = std::uint64_t{1} << (mark % 64);
+    if ((seen & bit) != 0) return false;
+    seen |= bit;
+  }
+  return true;
+}
+
+// simdjson's check has a fixed cost that exceeds this one for a short text.
+bool is_short_ascii(std::string_view text) {
+  if (text.size() > 256) return false;
+  std::uint64_t all = 0;
+  for (; text.size() >= 8; text.remove_prefix(8)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, text.data(), 8);
+    all |= word;
+  }
+  for (const char c : text) all |= static_cast<unsigned char>(c);
+  return (all & 0x8080'8080'8080'8080) == 0;
 }
 
 // A token includes the white space after it.
@@ -156,8 +184,11 @@ class JsonParser::Impl {
       if (found.error() != simdjson::SUCCESS) return unexpected_in_object(location());
       ondemand::field& field = found.value_unsafe();
       const char* const quote = field.key().raw() - 1;
-      std::string_view name;
-      if (field.unescaped_key().get(name) != simdjson::SUCCESS) return bad_escape(quote);
+      const char* end = quote + 1;
+      while (*end != '"' && *end != '\\') ++end;
+      std::string_view name(quote + 1, end);
+      if (*end != '"' && field.unescaped_key().get(name) != simdjson::SUCCESS)
+        return bad_escape(quote);
       if (!each(name, field.value())) return false;
     }
     return true;
@@ -186,6 +217,7 @@ class JsonParser::Impl {
   }
 
   bool check_names(const JsonValue& object) {
+    if (differ_at_a_glance(object)) return true;
     names_.clear();
     for (const JsonValue& field : object) names_.push_back(field.name);
     std::sort(names_.begin(), names_.end(), [](std::string_view a, std::string_view b) {
@@ -319,7 +351,7 @@ void JsonValue::write_compact(std::string& out) const {
 }
 
 bool is_utf8(std::string_view text) noexcept {
-  return simdjson::validate_utf8(text.data(), text.size());
+  return is_short_ascii(text) || simdjson::validate_utf8(text.data(), text.size());
 }
 
 std::string quoted_name(std::string_view name) {

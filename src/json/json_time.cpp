@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstring>
 
 #include <fmt/format.h>
 
@@ -14,10 +15,12 @@ namespace chrono = std::chrono;
 bool is_decimal_digit(char c) { return c >= '0' && c <= '9'; }
 
 // Takes text that has exactly the given shape, in which 0 stands for any digit. Returns the number
-// that all its digits make together.
-std::optional<unsigned> take_digits(std::string_view& rest, std::string_view shape) {
+// that all its digits make together. Inlined and unrolled, it has no branch on the shape.
+[[gnu::always_inline]] inline std::optional<unsigned> take_digits(std::string_view& rest,
+                                                                  std::string_view shape) {
   if (rest.size() < shape.size()) return std::nullopt;
   unsigned number = 0;
+#pragma GCC unroll 10
   for (std::size_t i = 0; i < shape.size(); ++i) {
     if (shape[i] == '0' ? !is_decimal_digit(rest[i]) : rest[i] != shape[i]) return std::nullopt;
     if (shape[i] == '0') number = 10 * number + static_cast<unsigned>(rest[i] - '0');
@@ -42,7 +45,7 @@ std::optional<chrono::seconds> take_hour_and_minute(std::string_view& rest) {
 }
 
 bool take_one_of(std::string_view& rest, std::string_view characters) {
-  if (rest.empty() || characters.find(rest.front()) == std::string_view::npos) return false;
+  if (rest.empty() || std::ranges::count(characters, rest.front()) == 0) return false;
   rest.remove_prefix(1);
   return true;
 }
@@ -56,7 +59,7 @@ std::optional<chrono::milliseconds> take_fraction(std::string_view& rest) {
   int milliseconds = 0;
   for (std::size_t i = 0; i < 3; ++i)
     milliseconds = 10 * milliseconds + (i < digits.size() ? digits[i] - '0' : 0);
-  const bool more = digits.find_first_not_of('0', 3) != std::string_view::npos;
+  const bool more = digits.size() > 3 && digits.find_first_not_of('0', 3) != std::string_view::npos;
   return chrono::milliseconds(milliseconds + (more ? 1 : 0));
 }
 
@@ -76,10 +79,15 @@ bool starts_a_month(chrono::sys_seconds time) {
   return time == day && chrono::year_month_day(day).day() == chrono::day(1);
 }
 
-// Writes the last `count` digits of a number that is not negative.
-void put_digits(char* to, int count, auto number) {
-  for (auto left = static_cast<unsigned>(number); count-- > 0; left /= 10)
-    to[count] = static_cast<char>('0' + left % 10);
+// Writes a number from 0 to 99.
+void put_two_digits(char* to, auto number) {
+  static constexpr auto pairs = [] {
+    std::array<std::array<char, 2>, 100> all{};
+    for (unsigned i = 0; i < all.size(); ++i)
+      all[i] = {static_cast<char>('0' + i / 10), static_cast<char>('0' + i % 10)};
+    return all;
+  }();
+  std::memcpy(to, &pairs[static_cast<unsigned>(number)], 2);
 }
 
 }  // namespace
@@ -128,16 +136,20 @@ bool fits_rfc3339(Timestamp time) {
 void write_rfc3339(std::string& out, Timestamp time) {
   const auto midnight = chrono::floor<chrono::days>(time);
   const chrono::year_month_day day(midnight);
-  const chrono::hh_mm_ss clock(time - midnight);
-  auto text = std::to_array("0000-00-00T00:00:00.000Z");
-  put_digits(text.data(), 4, static_cast<int>(day.year()));
-  put_digits(&text[5], 2, day.month());
-  put_digits(&text[8], 2, day.day());
-  put_digits(&text[11], 2, clock.hours().count());
-  put_digits(&text[14], 2, clock.minutes().count());
-  put_digits(&text[17], 2, clock.seconds().count());
-  put_digits(&text[20], 3, clock.subseconds().count());
-  out.append(text.data(), text.size() - 1);
+  const auto year = static_cast<unsigned>(static_cast<int>(day.year()));
+  const auto milliseconds = static_cast<unsigned>((time - midnight).count());
+  constexpr std::string_view shape = "0000-00-00T00:00:00.000Z";
+  out += shape;
+  char* const text = out.data() + out.size() - shape.size();
+  put_two_digits(text, year / 100);
+  put_two_digits(text + 2, year % 100);
+  put_two_digits(text + 5, day.month());
+  put_two_digits(text + 8, day.day());
+  put_two_digits(text + 11, milliseconds / 3'600'000);
+  put_two_digits(text + 14, milliseconds / 60'000 % 60);
+  put_two_digits(text + 17, milliseconds / 1000 % 60);
+  put_two_digits(text + 20, milliseconds / 10 % 100);
+  text[22] = static_cast<char>('0' + milliseconds % 10);
 }
 
 std::optional<std::string> format_rfc3339(Timestamp time) {

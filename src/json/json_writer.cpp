@@ -1,6 +1,5 @@
 #include "json/json_writer.hpp"
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <cstring>
@@ -13,15 +12,28 @@
 namespace varve::inline v0::json_form {
 namespace {
 
-// The character after the backslash, or 0 for a byte that needs no escape.
-constexpr auto escape_letters = [] {
-  std::array<char, 256> letters{};
-  std::fill_n(letters.begin(), 0x20, 'u');
+// What a byte of a string is written as. All eight bytes are copied, so that no branch depends on it.
+struct Spelling {
+  std::array<char, 7> text{};
+  std::uint8_t size = 0;
+};
+
+constexpr auto spellings = [] {
+  std::array<Spelling, 256> all{};
+  for (unsigned byte = 0; byte < all.size(); ++byte) all[byte] = {{static_cast<char>(byte)}, 1};
+  for (unsigned byte = 0; byte < 0x20; ++byte)
+    all[byte] = {{'\\', 'u', '0', '0', "01"[byte >> 4], "0123456789abcdef"[byte & 15]}, 6};
   constexpr std::string_view special = "\"\\\b\f\n\r\t";
   for (std::size_t i = 0; i < special.size(); ++i)
-    letters[static_cast<unsigned char>(special[i])] = "\"\\bfnrt"[i];
-  return letters;
+    all[static_cast<unsigned char>(special[i])] = {{'\\', "\"\\bfnrt"[i]}, 2};
+  return all;
 }();
+
+char* put_spelling(char byte, char* to) {
+  const Spelling& spelling = spellings[static_cast<unsigned char>(byte)];
+  std::memcpy(to, &spelling, sizeof spelling);
+  return to + spelling.size;
+}
 
 // Whether any of eight bytes needs an escape.
 bool has_special_byte(std::uint64_t word) {
@@ -32,35 +44,20 @@ bool has_special_byte(std::uint64_t word) {
   return (below(word, ' ') | below(word ^ (ones * '"'), 1) | below(word ^ (ones * '\\'), 1)) != 0;
 }
 
-// Writes up to six characters for each byte, and returns their end.
+// Writes up to six characters for each byte, and returns their end. It may overwrite eight more.
 char* copy_escaped(std::string_view text, char* to) {
-  const char* from = text.data();
-  const char* const end = from + text.size();
-  while (from != end) {
-    const char* const stop = end - from > 8 ? from + 8 : end;
-    if (stop - from == 8) {
-      std::uint64_t word = 0;
-      std::memcpy(&word, from, 8);
-      if (!has_special_byte(word)) {
-        std::memcpy(to, &word, 8);
-        to += 8;
-        from = stop;
-        continue;
-      }
-    }
-    for (; from != stop; ++from) {
-      const auto byte = static_cast<unsigned char>(*from);
-      const char letter = escape_letters[byte];
-      if (letter == 0) {
-        *to++ = *from;
-        continue;
-      }
-      *to++ = '\\';
-      *to++ = letter;
-      if (letter != 'u') continue;
-      for (const char c : {'0', '0', "01"[byte >> 4], "0123456789abcdef"[byte & 15]}) *to++ = c;
+  for (; text.size() >= 8; text.remove_prefix(8)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, text.data(), 8);
+    if (has_special_byte(word)) {
+#pragma GCC unroll 8
+      for (std::size_t i = 0; i < 8; ++i) to = put_spelling(text[i], to);
+    } else {
+      std::memcpy(to, &word, 8);
+      to += 8;
     }
   }
+  for (const char byte : text) to = put_spelling(byte, to);
   return to;
 }
 
@@ -93,7 +90,7 @@ void write_content(std::string& out, const AnyRecord& record) {
 
 void write_string(std::string& out, std::string_view text) {
   constexpr std::size_t piece_bytes = 512;
-  std::array<char, 6 * piece_bytes + 2> buffer;
+  std::array<char, 1 + 6 * piece_bytes + sizeof(Spelling)> buffer;
   char* end = buffer.data();
   *end++ = '"';
   for (; text.size() > piece_bytes; text.remove_prefix(piece_bytes)) {

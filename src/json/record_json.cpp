@@ -28,8 +28,9 @@ const JsonValue* wrapped_base64(const JsonValue& json) {
   return field != nullptr && field->kind == Kind::string ? field : nullptr;
 }
 
-Result<void> read_json_data(std::optional<std::string>& data, const JsonValue& given,
-                            DataFormat format, std::string_view subject, const char* field = "") {
+Result<void> read_json_data(JsonRecordView& record, std::optional<Bytes>& data,
+                            const JsonValue& given, DataFormat format, std::string_view subject,
+                            const char* field = "") {
   if (given.kind == Kind::null) return {};
   const JsonValue* json = &given;
   if (format == DataFormat::native) {
@@ -40,17 +41,20 @@ Result<void> read_json_data(std::optional<std::string>& data, const JsonValue& g
     }
   }
   if (format == DataFormat::json) {
-    json->write_compact(data.emplace());
+    if (json->kind != Kind::document) json->write_compact(record.decoded.emplace_front());
+    data = bytes(json->kind == Kind::document ? json->text : record.decoded.front());
     return {};
   }
   if (json->kind != Kind::string)
     return malformed(fmt::format("{} must be a string or null with this content type", subject),
                      field);
-  if (format == DataFormat::binary)
-    data = common::from_lenient_base64(json->text);
-  else
-    data.emplace(json->text);
-  if (!data) return malformed(fmt::format("{} has invalid base64", subject), field);
+  if (format != DataFormat::binary) {
+    data.emplace(bytes(json->text));
+    return {};
+  }
+  std::optional<std::string> decoded = common::from_lenient_base64(json->text);
+  if (!decoded) return malformed(fmt::format("{} has invalid base64", subject), field);
+  data = bytes(record.decoded.emplace_front(*std::move(decoded)));
   return {};
 }
 
@@ -59,7 +63,7 @@ Error wrong_headers() {
 }
 
 // One element of the array. A REST proxy's header has "key" for "name", and a value in base64.
-Result<void> read_json_header(JsonRecord::OwnedHeader& header, const JsonValue& json,
+Result<void> read_json_header(JsonRecordView& record, Header& header, const JsonValue& json,
                               DataFormat format) {
   const bool of_proxy = format != DataFormat::native && json.find("key") != nullptr;
   const std::string_view name_field = of_proxy ? "key" : "name";
@@ -72,23 +76,24 @@ Result<void> read_json_header(JsonRecord::OwnedHeader& header, const JsonValue& 
   if (name_json == nullptr || (name_json->kind != Kind::null && name_json->kind != Kind::string &&
                                wrapped_base64(*name_json) == nullptr))
     return wrong_headers();
-  std::optional<std::string> name;
-  VARVE_TRY(read_json_data(name, *name_json, DataFormat::native, "a header name"));
+  std::optional<Bytes> name;
+  VARVE_TRY(read_json_data(record, name, *name_json, DataFormat::native, "a header name"));
   if (!name) return malformed(R"(a header has no "name")");
-  header.name = *std::move(name);
+  header.name = text(*name);
   if (value_json == nullptr) return {};
-  return read_json_data(header.value, *value_json,
+  return read_json_data(record, header.value, *value_json,
                         of_proxy ? DataFormat::binary : DataFormat::native, "a header value");
 }
 
-Result<void> read_json_headers(JsonRecord& record, const JsonValue& json, DataFormat format) {
+Result<void> read_json_headers(JsonRecordView& record, const JsonValue& json, DataFormat format) {
   const bool is_map = json.kind == Kind::object;
   if (!is_map && json.kind != Kind::array && json.kind != Kind::null) return wrong_headers();
   for (const JsonValue& item : json) {
-    JsonRecord::OwnedHeader& header = record.headers.emplace_back();
+    Header& header = record.headers.emplace_back();
     if (is_map) header.name = item.name;
-    VARVE_TRY(is_map ? read_json_data(header.value, item, DataFormat::native, "a header value")
-                     : read_json_header(header, item, format));
+    VARVE_TRY(is_map
+                  ? read_json_data(record, header.value, item, DataFormat::native, "a header value")
+                  : read_json_header(record, header, item, format));
   }
   // The fields of an object have no order.
   if (is_map)
@@ -98,7 +103,7 @@ Result<void> read_json_headers(JsonRecord& record, const JsonValue& json, DataFo
 }
 
 // Kafka's clients write -1 for no partition.
-Result<void> read_json_partition(JsonRecord& record, const JsonValue& json) {
+Result<void> read_json_partition(JsonRecordView& record, const JsonValue& json) {
   const std::optional<std::int64_t> number = json.integer();
   if (json.kind == Kind::null || number == -1) return {};
   if (!number || *number < 0 || *number > INT32_MAX)
@@ -119,7 +124,7 @@ Result<Timestamp> parse_lenient_time(std::string_view given) {
 }
 
 // `was_read`: the record is an export, which has a number for a time that RFC 3339 lacks.
-Result<void> read_json_timestamp(JsonRecord& record, const JsonValue& json, bool was_read) {
+Result<void> read_json_timestamp(JsonRecordView& record, const JsonValue& json, bool was_read) {
   if (json.kind == Kind::null) return {};
   if (json.kind == Kind::string && json.text.size() <= 64) {
     if (const Result<Timestamp> time = parse_lenient_time(json.text)) record.timestamp = *time;
@@ -137,7 +142,7 @@ Result<void> read_json_timestamp(JsonRecord& record, const JsonValue& json, bool
                    "timestamp");
 }
 
-Result<void> read_json_fields(JsonRecord& record, const JsonValue& object, DataFormat format) {
+Result<void> read_json_fields(JsonRecordView& record, const JsonValue& object, DataFormat format) {
   bool has_value = false;
   bool was_read = false;
   const JsonValue* partition = nullptr;
@@ -146,9 +151,9 @@ Result<void> read_json_fields(JsonRecord& record, const JsonValue& object, DataF
     const std::string_view name = field.name;
     if (name == "value") {
       has_value = true;
-      VARVE_TRY(read_json_data(record.value, field, format, R"("value")", "value"));
+      VARVE_TRY(read_json_data(record, record.value, field, format, R"("value")", "value"));
     } else if (name == "key") {
-      VARVE_TRY(read_json_data(record.key, field, format, R"("key")", "key"));
+      VARVE_TRY(read_json_data(record, record.key, field, format, R"("key")", "key"));
     } else if (name == "headers") {
       VARVE_TRY(read_json_headers(record, field, format));
     } else if (name == "timestamp") {
@@ -171,8 +176,8 @@ Result<void> read_json_fields(JsonRecord& record, const JsonValue& object, DataF
   return partition == nullptr ? Result<void>() : read_json_partition(record, *partition);
 }
 
-std::size_t decoded_bytes(const JsonRecord& record) {
-  const auto size = [](const std::optional<std::string>& text) { return text ? text->size() : 0; };
+std::size_t decoded_bytes(const JsonRecordView& record) {
+  const auto size = [](const std::optional<Bytes>& data) { return data ? data->size() : 0; };
   std::size_t total = size(record.key) + size(record.value);
   for (const auto& header : record.headers) total += header.name.size() + size(header.value);
   return total;
@@ -202,8 +207,8 @@ Record JsonRecord::view(std::vector<Header>& storage) const {
   return {borrow(key), borrow(value), storage, timestamp};
 }
 
-Result<JsonRecord> parse_record_json(JsonParser& parser, std::string_view text,
-                                     const RecordJsonLimits& limits, DataFormat format) {
+Result<void> view_record_json(JsonParser& parser, std::string_view text, JsonRecordView& record,
+                              const RecordJsonLimits& limits, DataFormat format) {
   const auto too_large = [&] {
     return Error(Errc::batch_too_large,
                  fmt::format("the record is larger than {} bytes", limits.record_bytes));
@@ -215,11 +220,30 @@ Result<JsonRecord> parse_record_json(JsonParser& parser, std::string_view text,
                                        .document_depth = limits.document_depth}));
   if (object->kind != Kind::object)
     return malformed(R"(a record must be an object such as {"value": "a"})");
-  JsonRecord record;
+  record.key.reset();
+  record.value.reset();
+  record.headers.clear();
+  record.timestamp.reset();
+  record.partition.reset();
+  record.decoded.clear();
   VARVE_TRY(read_json_fields(record, *object, format));
   if (record.headers.size() > limits.headers)
     return malformed(fmt::format("the record has more than {} headers", limits.headers));
   if (decoded_bytes(record) > limits.record_bytes) return too_large();
+  return {};
+}
+
+Result<JsonRecord> parse_record_json(JsonParser& parser, std::string_view text,
+                                     const RecordJsonLimits& limits, DataFormat format) {
+  JsonRecordView view;
+  VARVE_TRY(view_record_json(parser, text, view, limits, format));
+  const auto own = [](const std::optional<Bytes>& data) {
+    return data ? std::optional<std::string>(varve::text(*data)) : std::nullopt;
+  };
+  JsonRecord record{own(view.key), own(view.value), {}, view.timestamp, view.partition};
+  record.headers.reserve(view.headers.size());
+  for (const Header& header : view.headers)
+    record.headers.push_back({std::string(header.name), own(header.value)});
   return record;
 }
 

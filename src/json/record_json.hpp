@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <forward_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,6 +43,16 @@ struct JsonRecord {
   Record view(std::vector<Header>& storage) const;
 };
 
+// A record that borrows from its parser, until that parses again, and from its own members.
+struct JsonRecordView {
+  std::optional<Bytes> key{};
+  std::optional<Bytes> value{};
+  std::vector<Header> headers{};
+  std::optional<Timestamp> timestamp{};
+  std::optional<std::int32_t> partition{};
+  std::forward_list<std::string> decoded{};  // the bytes that the parser does not have
+};
+
 struct RecordJsonLimits {
   std::size_t record_bytes = std::size_t{1} << 20;  // key, value and headers, decoded
   std::size_t headers = 10'000;
@@ -72,5 +83,10 @@ enum class DataFormat : std::uint8_t {
 Result<JsonRecord> parse_record_json(JsonParser& parser, std::string_view text,
                                      const RecordJsonLimits& limits = {},
                                      DataFormat format = DataFormat::native);
+
+// The same without a copy. Overwrites `record`, also if it fails.
+Result<void> view_record_json(JsonParser& parser, std::string_view text, JsonRecordView& record,
+                              const RecordJsonLimits& limits,
+                              DataFormat format = DataFormat::native);
 
 }  // namespace varve::inline v0::json_form

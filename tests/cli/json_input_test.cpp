@@ -58,6 +58,16 @@ TEST_CASE("json input: a partition counts unless the record was read from it", "
     CHECK_THAT(parse(rest).error().context(), Catch::Contains("\"partition\" must be"));
 }
 
+TEST_CASE("json input: a field's name may have escapes", "[cli][json]") {
+  CHECK(record_from_json(R"({"v\u0061lue":"a"})").value().value.value() == "a");
+  CHECK_THAT(record_from_json(R"({"value":1,"\u0076alue":2})").error().context(),
+             Catch::Contains(R"("value" occurs twice)"));
+  const auto alike =
+      record_from_json(R"({"value":1,"headers":{"a\"":"1","ab":"2","":"3"}})").value();
+  REQUIRE(alike.headers.size() == 3);
+  CHECK(alike.headers[1].name == "a\"");
+}
+
 TEST_CASE("json input: a syntax error names its byte and its cause", "[cli][json]") {
   const std::vector<std::pair<std::string, std::string>> cases{
       {"", "1: unexpected end of input; expected a value"},
