@@ -2,7 +2,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cstddef>
+#include <cstring>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +35,12 @@ std::size_t batch_bytes(const AppendCommand& command) {
 // line, and fast input costs a flush for this many bytes.
 constexpr std::size_t unacknowledged_bytes_max = 4 << 20;
 
+// Input from a file never lets the command idle, and it waits for each sync anyway. Waking the log's
+// background threads would then only cost time.
+bool does_own_chores(const AppendCommand& command) {
+  return command.ack == Ack::disk && RecordInput::is_file();
+}
+
 class Appender {
  public:
   Appender(Log& log, const AppendCommand& command)
@@ -41,11 +50,12 @@ class Appender {
 
  private:
   bool append_available();
-  bool add(const InputRecord& input);
+  bool add(const RecordSource& source);
   bool append_batch();
   Result<void> append(std::span<const Record> records);
   bool refuse(const Error& error, std::uint64_t first_line, std::uint64_t last_line);
   bool acknowledge();
+  void print_offsets();
 
   Log& log_;
   const AppendCommand& command_;
@@ -56,7 +66,7 @@ class Appender {
   RecordInput input_;
   std::vector<Record> batch_{};         // to be appended together
   std::size_t taken_bytes_ = 0;         // of batch_
-  std::vector<std::uint64_t> lines_{};  // of each record of batch_
+  std::vector<std::uint64_t> lines_{};  // of each record that was taken
   std::uint64_t appended_ = 0;
   OffsetRange unacknowledged_{};
   std::size_t unacknowledged_bytes_ = 0;  // of input
@@ -71,6 +81,8 @@ Exit Appender::run() {
     if (more && unacknowledged_bytes_ < unacknowledged_bytes_max && RecordInput::is_ready())
       continue;
     if (!acknowledge()) break;
+    // As in the background, a failure that matters also fails the next append or close().
+    if (more && does_own_chores(command_)) (void)log_.tick();
   }
   const Result<void> closed = log_.close();
   if (!closed) exit_ = worse(exit_, fail(closed.error()));
@@ -81,11 +93,12 @@ Exit Appender::run() {
 // Appends the complete records of the input. False when one was refused: those before it stand.
 bool Appender::append_available() {
   for (;;) {
-    const Result<std::optional<InputRecord>> next = input_.next();
+    const Result<bool> next = input_.next(batch_.emplace_back());
     if (next.has_value() && *next) {
-      if (!add(**next)) return false;
+      if (!add(input_.source())) return false;
       continue;
     }
+    batch_.pop_back();
     if (!append_batch()) return false;
     if (next.has_value()) return true;
     complain(next.error().context());
@@ -94,26 +107,27 @@ bool Appender::append_available() {
   }
 }
 
-bool Appender::add(const InputRecord& input) {
+// Takes the last record of batch_, which may have to begin the next batch.
+bool Appender::add(const RecordSource& source) {
   constexpr std::size_t record_bytes = 16;  // besides what is in it
-  const std::size_t takes = record_bytes + input.bytes;
+  const std::size_t takes = record_bytes + source.bytes;
   if (taken_bytes_ + takes > batch_bytes_ && !append_batch()) return false;
-  lines_.push_back(input.line);
-  batch_.push_back(input.record);
+  lines_.push_back(source.line);
   taken_bytes_ += takes;
   return taken_bytes_ < batch_bytes_ || append_batch();
 }
 
 // Appends the lines that were taken. False if one was refused: those before it stand.
 bool Appender::append_batch() {
-  const Result<void> all = batch_.empty() ? Result<void>() : append(batch_);
+  const auto taken = std::span(batch_).first(lines_.size());
+  const Result<void> all = taken.empty() ? Result<void>() : append(taken);
   // After this error any of them may be in the log. After the others, none is.
   if (!all && all.error() == Errc::failed)
     return refuse(all.error(), lines_.front(), lines_.back());
-  for (std::size_t i = 0; !all && i < batch_.size(); ++i)
-    if (const Result<void> one = append(std::span(batch_).subspan(i, 1)); !one)
+  for (std::size_t i = 0; !all && i < taken.size(); ++i)
+    if (const Result<void> one = append(taken.subspan(i, 1)); !one)
       return refuse(one.error(), lines_[i], lines_[i]);
-  batch_.clear();
+  batch_.erase(batch_.begin(), batch_.begin() + std::ssize(taken));
   lines_.clear();
   unacknowledged_bytes_ += std::exchange(taken_bytes_, 0);
   return true;
@@ -150,8 +164,7 @@ bool Appender::acknowledge() {
       return false;
     }
   }
-  for (Offset offset = unacknowledged_.begin; offset < unacknowledged_.end; offset = offset + 1)
-    output_.line(fmt::format_int(offset.value).c_str());
+  print_offsets();
   unacknowledged_ = {};
   unacknowledged_bytes_ = 0;
   if (!output_.flush()) {
@@ -168,6 +181,26 @@ bool Appender::acknowledge() {
   }
   progress_.update(appended_);
   return true;
+}
+
+// Ten neighbours differ only in their last digit, so the others are formatted once.
+void Appender::print_offsets() {
+  std::array<char, 4096> lines;
+  char* end = lines.data();
+  for (std::uint64_t offset = unacknowledged_.begin.value; offset < unacknowledged_.end.value;) {
+    std::array<char, 24> tens{};
+    char* const tens_end =
+        offset < 10 ? tens.data() : std::to_chars(tens.data(), &tens.back(), offset / 10).ptr;
+    do {
+      std::memcpy(end, tens.data(), tens.size());
+      end += tens_end - tens.data();
+      *end++ = static_cast<char>('0' + offset % 10);
+      *end++ = '\n';
+    } while (++offset % 10 != 0 && offset < unacknowledged_.end.value);
+    if (offset<unacknowledged_.end.value&& & lines.back() - end> 10 * std::ssize(tens)) continue;
+    output_.raw({lines.data(), end});
+    end = lines.data();
+  }
 }
 
 // Lets the log accept every record that the input accepts, unless --segment-bytes rules that out.
@@ -199,6 +232,7 @@ Exit run(const AppendCommand& command) {
   options.compression = command.compression;
   options.cipher = command.cipher;
   options.file_mode = command.file_mode;
+  if (does_own_chores(command)) options.background = Background::manual;
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail(log.error());
   complain_of_torn(log->recovery());

@@ -5,8 +5,12 @@
 #include <array>
 #include <cstdlib>
 #include <fstream>
+#include <optional>
+#include <random>
 #include <string>
+#include <vector>
 
+#include "cli/record_json.hpp"
 #include "command.hpp"
 #include "log_dir.hpp"
 #include "support/catch.hpp"
@@ -123,6 +127,45 @@ TEST_CASE("cli: append --json imports what read --json prints", "[cli][input]") 
     }
     CHECK(imported == records);
   }
+}
+
+TEST_CASE("cli: append prints every offset, wherever the log ends", "[cli][input]") {
+  const LogDir dir;
+  int end = 0;
+  for (const int count : {9, 1, 1, 88, 3, 2500}) {
+    CHECK(run_varve({"append", dir.path()}, numbered_lines(1, count)).out ==
+          numbered_lines(end, end + count - 1));
+    end += count;
+  }
+}
+
+TEST_CASE("cli: JSON records of any shape survive many reads, syncs and segments", "[cli][input]") {
+  std::mt19937 random(1);
+  const auto some_bytes = [&](std::size_t size_max) -> std::optional<std::string> {
+    if (random() % 5 == 0) return std::nullopt;
+    std::string text(random() % size_max, '"');
+    const unsigned range = random() % 2 == 0 ? 128 : 256;
+    for (std::size_t i = 0; i < text.size(); i += 1 + random() % 20)
+      text[i] = static_cast<char>(random() % range);
+    return text;
+  };
+  const LogDir from;
+  varve::Log log = varve::Log::open(from.path()).value();
+  for (int i = 0; i < 3000; ++i) {
+    varve::cli::JsonRecord record{some_bytes(20), some_bytes(i % 100 == 0 ? 400'000 : 300)};
+    while (random() % 2 == 0) record.headers.push_back({some_bytes(9).value_or(""), some_bytes(9)});
+    std::vector<varve::Header> headers;
+    REQUIRE(log.append(record.view(headers), {.ack = varve::Ack::os}));
+  }
+  REQUIRE(log.close());
+  const std::string exported = run_varve({"read", from.path(), "--json"}).out;
+  REQUIRE(exported.size() > 5 << 20);
+  const LogDir to;
+  const Outcome imported =
+      run_varve({"append", to.path(), "--json", "--segment-bytes", "1MiB"}, exported);
+  CHECK((imported.exit == ok && imported.out == numbered_lines(0, 2999)));
+  CHECK((run_varve({"read", to.path(), "--json"}).out == exported));
+  CHECK(run_varve({"verify", to.path()}).exit == ok);
 }
 
 TEST_CASE("cli: bad JSON stops the import at its line, without waiting for more", "[cli][input]") {

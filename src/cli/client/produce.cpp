@@ -79,7 +79,7 @@ class TopicWriter {
 
   Result<void> connect(const Connection& connection);
   Result<void> send_input(const StopSignals& stop);
-  Result<void> send(const InputRecord& input);
+  Result<void> send(const Record& given, const RecordSource& input);
   void on_delivery(const rd_kafka_message_t& message);
   void print_delivered(int timeout_ms);
   void give_up() const;
@@ -134,8 +134,8 @@ Error TopicWriter::error_in_line(std::uint64_t line, rd_kafka_resp_err_t code,
                           {{{request_.topic, partition}, INT64_MAX}});
 }
 
-Result<void> TopicWriter::send(const InputRecord& input) {
-  const Record record = with_record_flags(input.record, request_, headers_);
+Result<void> TopicWriter::send(const Record& given, const RecordSource& input) {
+  const Record record = with_record_flags(given, request_, headers_);
   const std::int64_t time = record.timestamp.value_or(Timestamp()).time_since_epoch().count();
   if (record.timestamp && time <= 0)  // librdkafka would replace 0 with the current time
     return broker_error(
@@ -226,10 +226,11 @@ Result<void> TopicWriter::send_input(const StopSignals& stop) {
     if (!state) return broker_error(state.error().message());
     more = *state == RecordInput::State::open;
     while (!failure_) {
-      const Result<std::optional<InputRecord>> next = input_.next();
+      Record record;
+      const Result<bool> next = input_.next(record);
       if (!next.has_value()) return broker_error(next.error().context());
       if (!*next) break;
-      VARVE_CLI_TRY(send(**next));
+      VARVE_CLI_TRY(send(record, input_.source()));
     }
     print_delivered(0);
   }
