@@ -23,44 +23,39 @@ std::int32_t choose_partition(const stream::TopicMetadata& topic, const std::opt
 }
 
 stream::Status RecordAppend::encode(const stream::Service& service, TopicRules& rules,
-                                    std::size_t count, const RecordAt& at,
-                                    const PartitionAt& partition_at) {
+                                    const Source& source) {
   constexpr std::size_t batch_header_bytes = 61;
   struct Open {
     stream::BatchBuilder builder{};
     std::vector<std::size_t> records{};
   };
-  const auto seal = [this](std::int32_t partition, Open& batch) -> stream::Status {
+  stream::Status status;
+  const auto seal = [this, &status](std::int32_t partition, Open& batch) {
     auto encoded = batch.builder.finish(options_.batch);
-    if (!encoded) return stream::to_status(encoded.error());
-    batches_.push_back({partition, std::exchange(batch.records, {}), *std::move(encoded)});
-    return {};
+    if (encoded)
+      batches_.push_back({partition, std::exchange(batch.records, {}), *std::move(encoded)});
+    else
+      status = stream::to_status(encoded.error());
   };
   const std::size_t bytes_max =
       options_.split ? rules.of(service, *topic_).value_or(stream::BatchRules()).bytes_max : 0;
   const Timestamp now = service.options().environment->now();
   std::map<std::int32_t, Open> filling;
-  std::vector<Header> headers;
-  stored_.reserve(count);
-  for (std::size_t index = 0; index < count; ++index) {
-    const Record record = at(index, headers);
-    std::optional<std::int64_t> asked = options_.partition;
-    if (!asked && partition_at) asked = partition_at(index);
-    const std::int32_t to = asked ? static_cast<std::int32_t>(*asked)
-                                  : choose_partition(*topic_, record.key, options_.turn);
+  source([&](const Record& record, std::optional<std::int32_t> asked) {
+    if (options_.partition) asked = static_cast<std::int32_t>(*options_.partition);
+    const std::int32_t to = asked ? *asked : choose_partition(*topic_, record.key, options_.turn);
     Open& open = filling[to];
-    if (options_.split && !open.records.empty() &&
+    if (status.ok() && options_.split && !open.records.empty() &&
         batch_header_bytes + open.builder.size_bytes() + stream::BatchBuilder::bytes_max(record) >
-            bytes_max) {
-      if (stream::Status sealed = seal(to, open); !sealed.ok()) return sealed;
-    }
+            bytes_max)
+      seal(to, open);
     open.builder.add(record, now);
-    open.records.push_back(index);
+    open.records.push_back(stored_.size());
     stored_.push_back({to, -1, record.timestamp.value_or(now).time_since_epoch().count()});
-  }
+  });
   for (auto& [to, open] : filling)
-    if (stream::Status sealed = seal(to, open); !sealed.ok()) return sealed;
-  return {};
+    if (status.ok()) seal(to, open);
+  return status;
 }
 
 std::optional<Refusal> RecordAppend::check(const stream::Service& service,

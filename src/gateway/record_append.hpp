@@ -45,11 +45,11 @@ std::int32_t choose_partition(const stream::TopicMetadata& topic, const std::opt
 // Call encode(), check() and send() in this order, each on any thread. Own it by shared_ptr.
 class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
  public:
-  // The record with that index. It may borrow from the vector.
-  using RecordAt = std::function<Record(std::size_t, std::vector<Header>&)>;
-  // The partition that the record with that index asks for, which must exist. It takes precedence
-  // over the key, but not over AppendOptions::partition.
-  using PartitionAt = std::function<std::optional<std::int32_t>(std::size_t)>;
+  // Copies a record. The partition that it asks for must exist, and takes precedence over the key,
+  // but not over AppendOptions::partition.
+  using Add = std::function<void(const Record&, std::optional<std::int32_t> partition)>;
+  // Passes each record of the request to its argument.
+  using Source = std::function<void(const Add&)>;
 
   struct Stored {
     std::int32_t partition = 0;
@@ -60,9 +60,8 @@ class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
   RecordAppend(stream::TopicPtr topic, AppendOptions options)
       : topic_(std::move(topic)), options_(std::move(options)) {}
 
-  // Partitions `count` records and copies them into batches.
-  stream::Status encode(const stream::Service& service, TopicRules& rules, std::size_t count,
-                        const RecordAt& at, const PartitionAt& partition_at = {});
+  // Partitions the records and copies them into batches. What `source` throws passes through.
+  stream::Status encode(const stream::Service& service, TopicRules& rules, const Source& source);
   std::size_t batch_count() const noexcept { return batches_.size(); }
 
   // The first batch that the topic would refuse. Appends nothing.

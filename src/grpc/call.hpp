@@ -1,6 +1,7 @@
 // Call: one RPC, as its handler sees it. reactor.cpp connects it to gRPC.
 #pragma once
 
+#include <google/protobuf/arena.h>
 #include <google/protobuf/message_lite.h>
 
 #include <functional>
@@ -49,6 +50,13 @@ class Call : public std::enable_shared_from_this<Call> {
   template <class Request>
   Request request() {
     Request parsed;
+    take_request(parsed);
+    return parsed;
+  }
+  // The same for a request with many parts, which `arena` allocates together and owns.
+  template <class Request>
+  const Request& request(google::protobuf::Arena& arena) {
+    Request& parsed = *Request::default_instance().New(&arena);
     take_request(parsed);
     return parsed;
   }

@@ -68,12 +68,12 @@ std::shared_ptr<gateway::RecordAppend> encode(const Call& call, const v1::Produc
     options.batch.producer = {request.producer().producer_id(), 0};
     options.batch.base_sequence = request.producer().sequence();
   }
-  const auto at = [&request](std::size_t index, std::vector<Header>& headers) {
-    return view_of(request.records(static_cast<int>(index)), headers);
+  const auto source = [&request](const gateway::RecordAppend::Add& add) {
+    std::vector<Header> headers;
+    for (const v1::Record& record : request.records()) add(view_of(record, headers), std::nullopt);
   };
   auto batches = std::make_shared<gateway::RecordAppend>(std::move(topic), options);
-  const auto count = static_cast<std::size_t>(request.records_size());
-  require_ok(batches->encode(call.service(), call.context.topic_rules, count, at), "records");
+  require_ok(batches->encode(call.service(), call.context.topic_rules, source), "records");
   return batches;
 }
 
@@ -85,7 +85,8 @@ void append(Call& call, const v1::ProduceRequest& request, stream::TopicPtr topi
   batches->send(call, [&call, batches](const stream::Status& online) {
     require_ok(online, "topic");
     require_accepted(batches->failure());
-    v1::ProduceResponse response;
+    google::protobuf::Arena arena;
+    auto& response = *v1::ProduceResponse::default_instance().New(&arena);
     for (const gateway::RecordAppend::Stored& stored : batches->stored()) {
       auto* const location = response.add_records();
       location->set_partition(stored.partition);
@@ -95,13 +96,13 @@ void append(Call& call, const v1::ProduceRequest& request, stream::TopicPtr topi
   });
 }
 
-void create_and_append(Call& call, v1::ProduceRequest request) {
+void create_and_append(Call& call, const v1::ProduceRequest& request) {
   require_ok(stream::check_topic_name(request.topic()), "topic");
   call.authorize_creation(request.topic());
   // A request that the new topic would refuse does not create it.
   const stream::TopicPtr planned = gateway::planned_topic(call.service(), request.topic());
   require_accepted(encode(call, request, planned)->check(call.service(), call.context.topic_rules));
-  const auto kept = std::make_shared<v1::ProduceRequest>(std::move(request));
+  const auto kept = std::make_shared<v1::ProduceRequest>(request);
   call.audit().resolve_topic(planned->name, call.then<stream::TopicResult>(
                                                 [&call, kept](const stream::TopicResult& result) {
                                                   require_ok(result.status, "topic");
@@ -112,12 +113,13 @@ void create_and_append(Call& call, v1::ProduceRequest request) {
 }  // namespace
 
 void produce(Call& call) {
-  auto request = call.request<v1::ProduceRequest>();
+  google::protobuf::Arena arena;
+  const auto& request = call.request<v1::ProduceRequest>(arena);
   if (call.first_topic.empty()) call.first_topic = request.topic().substr(0, 255);
   call.authorize(Operation::write, ResourceType::topic, request.topic(), "topic");
   check_fields(request);
   if (call.service().options().auto_create_topics && !call.catalog().topic(request.topic()))
-    return create_and_append(call, std::move(request));
+    return create_and_append(call, request);
   append(call, request, call.find_topic(Operation::write, request.topic()));
 }
 

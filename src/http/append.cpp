@@ -9,20 +9,25 @@ namespace {
 
 std::shared_ptr<gateway::RecordAppend> encode(const Append& append, const Context& context,
                                               const stream::TopicPtr& topic) {
-  const stream::Service& service = *context.service;
-  if (append.options.partition) existing_partition(*topic, *append.options.partition);
-  const auto partition_at = [&](std::size_t index) {
-    const std::optional<std::int32_t> asked = append.records[index].partition;
-    if (asked && *asked >= std::ssize(topic->partitions))
-      existing_partition(*topic, *asked, fmt::format("records[{}].partition", index));
-    return asked;
-  };
-  const auto record_at = [&](std::size_t index, std::vector<Header>& headers) {
-    return append.records[index].view(headers);
+  // A malformed record is reported before a missing partition.
+  std::optional<std::int32_t> missing;
+  std::size_t added = 0;
+  const auto source = [&](const gateway::RecordAppend::Add& add) {
+    append.records([&](const Record& record, std::optional<std::int32_t> asked) {
+      if (missing) return;
+      if (asked && !append.options.partition && *asked >= std::ssize(topic->partitions)) {
+        missing = asked;
+        return;
+      }
+      add(record, asked);
+      ++added;
+    });
   };
   auto batches = std::make_shared<gateway::RecordAppend>(topic, append.options);
-  require_ok(batches->encode(service, *context.topic_rules, append.records.size(), record_at,
-                             partition_at));
+  const stream::Status encoded = batches->encode(*context.service, *context.topic_rules, source);
+  if (append.options.partition) existing_partition(*topic, *append.options.partition);
+  if (missing) existing_partition(*topic, *missing, fmt::format("records[{}].partition", added));
+  require_ok(encoded);
   return batches;
 }
 
@@ -59,7 +64,7 @@ void open_topic(Call& call, const std::string& topic, std::function<void(stream:
 
 void Append::prepare(const Context& context, const stream::TopicPtr& topic) {
   batches = encode(*this, context, topic);
-  records = std::vector<json_form::JsonRecord>();
+  records = nullptr;
   // Nothing is appended if one batch is invalid. The broker checks a single batch itself.
   if (batches->batch_count() > 1)
     throw_refusal(batches->check(*context.service, *context.topic_rules));

@@ -4,7 +4,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "gateway/record_append.hpp"
 #include "http/call.hpp"
@@ -31,7 +30,7 @@ struct Append {
   // After send(): throws if the topic has refused the records of the only batch.
   void require_accepted() const;
 
-  std::vector<json_form::JsonRecord> records{};  // prepare() consumes them
+  gateway::RecordAppend::Source records{};  // may throw a Failure; prepare() releases it
   gateway::AppendOptions options{.split = true};
   std::shared_ptr<gateway::RecordAppend> batches{};  // from prepare()
 };

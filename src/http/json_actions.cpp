@@ -256,11 +256,11 @@ bool JsonCall::append_as_batch(std::span<const std::shared_ptr<JsonCall>> writes
   gateway::TopicRules& rules = *first.context().topic_rules;
   const auto batch = std::make_shared<gateway::RecordAppend>(
       first.topic_, gateway::AppendOptions{.partition = first.partition_, .ack = first.ack_});
-  const auto record_at = [&](std::size_t index, std::vector<Header>& headers) {
-    return writes[index]->record_.view(headers);
+  const auto source = [writes](const gateway::RecordAppend::Add& add) {
+    std::vector<Header> headers;
+    for (const auto& call : writes) add(call->record_.view(headers), std::nullopt);
   };
-  if (!batch->encode(first.service(), rules, writes.size(), record_at).ok() ||
-      batch->check(first.service(), rules))
+  if (!batch->encode(first.service(), rules, source).ok() || batch->check(first.service(), rules))
     return false;
   for (const auto& call : writes) call->record_ = {};
   batch->send(first,
@@ -279,7 +279,10 @@ bool JsonCall::append_as_batch(std::span<const std::shared_ptr<JsonCall>> writes
 
 void JsonCall::append_alone() {
   const auto append = std::make_shared<Append>();
-  append->records.push_back(std::move(record_));
+  append->records = [record = std::move(record_)](const gateway::RecordAppend::Add& add) {
+    std::vector<Header> headers;
+    add(record.view(headers), std::nullopt);
+  };
   append->options.ack = ack_;
   append->options.turn = turn_;
   with_message_fields([&] { append->check_new_topic(context(), topic_name); });

@@ -29,7 +29,8 @@ bool has_leader(const stream::Service& service, const stream::TopicPartition& of
   return !topic || index >= topic->partitions.size() || topic->partitions[index].leader >= 0;
 }
 
-// Whether formatting takes so little time that the socket thread should not wake another for it.
+// Whether formatting takes so little time that the broker's thread, which has the records in its
+// cache, may do it.
 bool is_light(const stream::FetchedPartition& fetched) {
   if (fetched.size_bytes() > light_fetch_bytes) return false;
   for (Bytes rest = fetched.batches; !rest.empty();) {
@@ -94,6 +95,13 @@ bool extend_page(Page& page, const PageRequest& request, stream::FetchedPartitio
   return has_room && page.status.ok();
 }
 
+// Archived records are being downloaded.
+bool awaits_download(const PageRequest& request, const gateway::PageFetches& fetches,
+                     const stream::FetchedPartition& fetched) {
+  return !request.wait && !fetches.has_result() && fetched.status.ok() && fetched.batches.empty() &&
+         request.offset < visible_end(request, fetched);
+}
+
 }  // namespace
 
 void append_elements(std::string& array, const Page& page) {
@@ -146,28 +154,31 @@ void PageReader::start(const std::shared_ptr<Read>& read) {
   read->counted = !request.wait && has_leader(service_, request.from);
   const std::int32_t bytes =
       read->fetches.next_bytes(request.records_max - read->page->entries.size());
+  const auto fetched = [this, mailbox = mailbox_, memory = memory_,
+                        read](stream::FetchResult result) {
+    stream::FetchedPartition& one = result.front();
+    if (!is_light(one) || awaits_download(read->request, read->fetches, one))
+      return mailbox->post(
+          [this, read, one = std::move(one)]() mutable { receive(read, std::move(one)); });
+    const bool has_room = read->fetches.accept(one) &&
+                          extend_page(*read->page, read->request, std::move(one), *memory);
+    mailbox->post([this, read, has_room] { proceed(read, has_room); });
+  };
   service_.fetch({.partitions = {{request.from, read->page->next_offset, bytes}},
                   .isolation = request.isolation,
                   .wait = request.wait ? tail_wait : stream::Millis(0)},
-                 [this, mailbox = mailbox_, read](stream::FetchResult result) {
-                   mailbox->post([this, read, fetched = std::move(result.front())]() mutable {
-                     receive(read, std::move(fetched));
-                   });
-                 });
+                 fetched);
   if (read->counted) ++running_;
 }
 
 void PageReader::receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched) {
-  // Archived records are being downloaded. Waiting for them must not hold up other reads.
-  if (!read->request.wait && !read->fetches.has_result() && fetched.status.ok() &&
-      fetched.batches.empty() && read->request.offset < visible_end(read->request, fetched)) {
+  // Waiting for a download must not hold up other reads.
+  if (awaits_download(read->request, read->fetches, fetched)) {
     read->request.wait = true;
     read->fetches = gateway::PageFetches(page_bytes);
     return restart(read);
   }
   if (!read->fetches.accept(fetched)) return finish(*read);
-  if (is_light(fetched))
-    return proceed(read, extend_page(*read->page, read->request, std::move(fetched), *memory_));
   worker_.run([this, read, fetched = std::move(fetched)]() mutable {
     detail::guarded([&] {
       const bool has_room = extend_page(*read->page, read->request, std::move(fetched), *memory_);

@@ -52,7 +52,8 @@ struct PageRequest {
   stream::Isolation isolation = stream::Isolation::read_committed;
   bool wait = false;  // for records to arrive; the page may still be empty
   std::size_t records_max = std::numeric_limits<std::size_t>::max();
-  // Runs on the socket thread or the reader's own. It skips a record by appending nothing.
+  // Runs on the reader's thread or on one of the broker, even after the server has stopped. It
+  // skips a record by appending nothing.
   std::function<void(std::string& out, const RecordView&, std::int32_t partition)> format =
       format_record;
   std::int64_t end = std::numeric_limits<std::int64_t>::max();  // no record at or after it is read

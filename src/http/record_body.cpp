@@ -13,6 +13,7 @@
 #include "http/failure.hpp"
 #include "http/fields.hpp"
 #include "http/message.hpp"
+#include "json/record_json.hpp"
 #include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::http {
@@ -35,28 +36,34 @@ bool take_mark(std::string_view& rest, char mark) {
   return true;
 }
 
-// Passes the blocks from `at` on in which each quote follows exactly one backslash. Strings often
-// hold JSON, which has too many quotes to stop at each. `at` is at least 2.
-std::size_t skip_escaped_quotes(std::string_view text, std::size_t at) {
+// The next quote from `at` on, or npos. It may pass those that follow exactly one backslash: strings
+// often hold JSON, which has too many to stop at each.
+std::size_t find_quote(std::string_view text, std::size_t at) {
   using Block [[gnu::vector_size(16)]] = char;
   const auto block_at = [text](std::size_t position) {
     Block block;
     std::memcpy(&block, &text[position], sizeof block);
     return block;
   };
-  for (; at + sizeof(Block) <= text.size(); at += sizeof(Block)) {
+  const auto first_byte_in = [](std::uint64_t word) {
+    constexpr bool is_little = std::endian::native == std::endian::little;
+    return static_cast<std::size_t>(is_little ? std::countr_zero(word) : std::countl_zero(word)) /
+           8;
+  };
+  for (; at >= 2 && at + sizeof(Block) <= text.size(); at += sizeof(Block)) {
     const auto stops =
         (block_at(at) == '"') & ((block_at(at - 1) != '\\') | (block_at(at - 2) == '\\'));
     const auto halves = std::bit_cast<std::array<std::uint64_t, 2>>(stops);
-    if ((halves[0] | halves[1]) != 0) break;
+    if (halves[0] != 0) return at + first_byte_in(halves[0]);
+    if (halves[1] != 0) return at + 8 + first_byte_in(halves[1]);
   }
-  return at;
+  return text.find('"', at);
 }
 
 // The position after the string whose opening quote is at `at`.
 std::size_t string_end(std::string_view text, std::size_t at) {
   for (;;) {
-    at = text.find('"', at == 0 ? 1 : skip_escaped_quotes(text, at + 1));
+    at = find_quote(text, at + 1);
     if (at == std::string_view::npos) return text.size();
     const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
     if (backslashes % 2 == 0) return at + 1;
@@ -108,9 +115,10 @@ Failure bad_record(std::size_t index, const std::string& why, const std::string&
 
 class BodyReader {
  public:
-  explicit BodyReader(std::string_view body) : rest_(common::without_mark(body)) {}
+  BodyReader(std::string_view body, const gateway::RecordAppend::Add& add)
+      : rest_(common::without_mark(body)), add_(add) {}
 
-  std::vector<json_form::JsonRecord> read(std::string_view content_type) {
+  void read(std::string_view content_type) {
     if (take_mark(rest_, '[')) {
       take_array(DataFormat::native);
     } else if (is_envelope(rest_) && take_mark(rest_, '{')) {
@@ -123,7 +131,6 @@ class BodyReader {
     }
     skip_space(rest_);
     if (!rest_.empty()) throw Failure(400, "invalid_json", "the body continues after the records");
-    return std::move(records_);
   }
 
  private:
@@ -146,20 +153,21 @@ class BodyReader {
   }
 
   void take_record(DataFormat format) {
-    if (records_.size() == request_records_max)
+    if (count_ == request_records_max)
       throw Failure(
           413, "request_too_large",
           fmt::format("a request may have {} records; send several", request_records_max));
     skip_space(rest_);
     if (!rest_.starts_with('{'))
-      throw bad_record(records_.size(), R"(a record must be an object such as {"value": "a"})");
+      throw bad_record(count_, R"(a record must be an object such as {"value": "a"})");
     const std::string_view object = take_value(rest_);
     // The topic limits the size.
-    auto record = parse_record_json(parser_, object, {.record_bytes = object.size()}, format);
-    if (!record)
-      throw bad_record(records_.size(), record.error().context(),
-                       detail::facts_of(record.error()).field);
-    records_.push_back(*std::move(record));
+    const auto read =
+        view_record_json(parser_, object, record_, {.record_bytes = object.size()}, format);
+    if (!read)
+      throw bad_record(count_, read.error().context(), detail::facts_of(read.error()).field);
+    add_({record_.key, record_.value, record_.headers, record_.timestamp}, record_.partition);
+    ++count_;
   }
 
   // After the opening bracket.
@@ -168,7 +176,7 @@ class BodyReader {
     do {
       take_record(format);
     } while (take_mark(rest_, ','));
-    if (!take_mark(rest_, ']')) throw bad_record(records_.size() - 1, "',' or ']' must follow it");
+    if (!take_mark(rest_, ']')) throw bad_record(count_ - 1, "',' or ']' must follow it");
   }
 
   // After the opening brace. A page that was read is an envelope too.
@@ -195,16 +203,18 @@ class BodyReader {
   }
 
   std::string_view rest_;
+  const gateway::RecordAppend::Add& add_;
   json_form::JsonParser parser_;
-  std::vector<json_form::JsonRecord> records_;
+  json_form::JsonRecordView record_;
+  std::size_t count_ = 0;
 };
 
 }  // namespace
 
-std::vector<json_form::JsonRecord> parse_record_body(std::string_view body,
-                                                     std::string_view content_type) {
+void read_record_body(std::string_view body, std::string_view content_type,
+                      const gateway::RecordAppend::Add& add) {
   refuse_wide_request(body);
-  return BodyReader(body).read(content_type);
+  BodyReader(body, add).read(content_type);
 }
 
 }  // namespace varve::inline v0::http

@@ -3,18 +3,17 @@
 
 #include <cstddef>
 #include <string_view>
-#include <vector>
 
-#include "json/record_json.hpp"
+#include "gateway/record_append.hpp"
 
 namespace varve::inline v0::http {
 
 inline constexpr std::size_t request_records_max = 100'000;
 
 // Parses an array of records, that array in the envelope {"records": [...]}, or records separated
-// by white space, as in JSON Lines. `content_type` applies to the envelope only. Throws a Failure
-// that names the record.
-std::vector<json_form::JsonRecord> parse_record_body(std::string_view body,
-                                                     std::string_view content_type = {});
+// by white space, as in JSON Lines. `content_type` applies to the envelope only. Passes each
+// record to `add`, until it throws a Failure that names the record.
+void read_record_body(std::string_view body, std::string_view content_type,
+                      const gateway::RecordAppend::Add& add);
 
 }  // namespace varve::inline v0::http

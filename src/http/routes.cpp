@@ -82,14 +82,14 @@ std::string decoded_url_part(std::string_view text, char plus = '+') {
 
 std::optional<NamedValues> match_path(std::string_view pattern,
                                       const std::vector<std::string_view>& segments) {
-  const std::vector<std::string_view> wanted = split_at(pattern, '/');
-  if (wanted.size() != segments.size()) return std::nullopt;
+  if (std::ranges::count(pattern, '/') + 1 != std::ssize(segments)) return std::nullopt;
   NamedValues variables;
-  for (std::size_t i = 0; i < wanted.size(); ++i) {
-    if (wanted[i].starts_with('{') && !segments[i].empty()) {
-      variables.emplace_back(wanted[i].substr(1, wanted[i].size() - 2),
-                             decoded_url_part(segments[i]));
-    } else if (wanted[i] != segments[i]) {
+  for (const std::string_view segment : segments) {
+    const std::string_view wanted = pattern.substr(0, pattern.find('/'));
+    pattern.remove_prefix(std::min(wanted.size() + 1, pattern.size()));
+    if (wanted.starts_with('{') && !segment.empty()) {
+      variables.emplace_back(wanted.substr(1, wanted.size() - 2), decoded_url_part(segment));
+    } else if (wanted != segment) {
       return std::nullopt;
     }
   }

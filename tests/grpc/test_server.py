@@ -196,6 +196,30 @@ class Records(GrpcTest):
             self.assertEqual(output, f"{offset} greeting hello from Python\n")
 
 
+class Archive(GrpcTest):
+    def test_a_page_of_archived_records_takes_several_fetches(self):
+        usage = subprocess.check_output([os.environ["VARVE"], "serve", "--help"])
+        if b"--tier-restore" not in usage:
+            self.skipTest("built without tiering")
+        store = self.enterContext(tempfile.TemporaryDirectory())
+        server = self.serve({"tier.url": store, "tier.interval": "20ms"})
+        client = self.connect(server)
+        client.CreateTopic(topic="t", config={
+            "remote.storage.enable": "true", "local.retention.bytes": "1",
+            "segment.bytes": "16384"})
+        for _ in range(12):  # three to a segment
+            client.Produce(topic="t", records=[{"value": bytes(4500)}])
+        wait_until(lambda: len(list(server.directory.glob("t-0*/[0-9]*.log"))) in (1, 2),
+                   "local retention")
+        self.assertEqual(offsets(client.Consume(topic="t", offset=0, max_records=2)), [0, 1])
+        offset = 1
+        while offset < 12:
+            page = client.Consume(topic="t", offset=offset, max_records=4)
+            self.assertIn(len(page.records), range(1, 5))
+            self.assertEqual(offsets(page), list(range(offset, page.next_offset)))
+            offset = page.next_offset
+
+
 class Limits(GrpcTest):
     def test_calls(self):
         client = self.connect(self.serve({"grpc.calls_max": 3}))

@@ -1,6 +1,8 @@
 // Producing, reading and tailing records.
 #include <algorithm>
+#include <span>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -11,6 +13,7 @@
 #include "http/truncation.hpp"
 #include "json/json_writer.hpp"
 #include "stream/admin/topic_replication.hpp"
+#include "stream/node/settled_bounds.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -102,10 +105,11 @@ std::int64_t offset_in(const PartitionBounds& bounds, std::int64_t high_watermar
 
 // Finds where `from` is in each partition. An offset outside one is an error.
 void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, From from,
-            const std::function<void(Cursors)>& next) {
+            std::function<void(Cursors)> next) {
   using Described = std::vector<stream::PartitionDescription>;
   const bool committed = isolation_of(exchange) == stream::Isolation::read_committed;
-  const auto described = [&exchange, from, committed, next](const Described& all) {
+  const auto described = [&exchange, from, committed,
+                          next = std::move(next)](const Described& all) {
     Cursors cursors;
     for (const stream::PartitionDescription& one : all) {
       require_ok(one.status);
@@ -117,6 +121,10 @@ void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, 
     if (from.kind != From::Kind::time) return next(std::move(cursors));
     seek_time(exchange, all.front().id.topic, from.value, std::move(cursors), next);
   };
+  if (partitions.size() == 1) {
+    if (auto settled = stream::settled_bounds(exchange.service(), partitions.front()))
+      return described({*std::move(settled)});
+  }
   exchange.send(stream::DescribePartitions{std::move(partitions), false}, described);
 }
 
@@ -213,6 +221,21 @@ void send_page(Exchange& exchange, std::int32_t partition, const Page& page) {
   exchange.respond(Response{200, std::move(body)});
 }
 
+// Writes in place, because appending each piece would cost more than storing the record.
+void write_locations(std::string& out, std::span<const gateway::RecordAppend::Stored> all) {
+  constexpr std::size_t location_bytes_max = 64;
+  const std::size_t begin = out.size();
+  out.resize(begin + location_bytes_max * all.size());
+  char* end = &out[begin];
+  for (const gateway::RecordAppend::Stored& one : all) {
+    if (&one != all.data()) *end++ = ',';
+    end = one.offset < 0 ? fmt::format_to(end, FMT_COMPILE("null"))
+                         : fmt::format_to(end, FMT_COMPILE(R"({{"partition":{},"offset":{}}})"),
+                                          one.partition, one.offset);
+  }
+  out.resize(static_cast<std::size_t>(end - out.data()));
+}
+
 // A storage failure can hit some batches only. The reply then says which records are stored.
 void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
   Response response{200, "{"};
@@ -222,17 +245,7 @@ void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
     response.body.replace(response.body.size() - 2, 2, ",");  // reopens the object
   }
   response.body += R"("records":[)";
-  response.body.reserve(response.body.size() + 40 * append.stored().size());
-  for (const gateway::RecordAppend::Stored& one : append.stored()) {
-    if (!response.body.ends_with('[')) response.body += ',';
-    if (one.offset < 0) {
-      response.body += "null";
-    } else {
-      json_form::write_integer(response.body, R"({"partition":)", one.partition);
-      json_form::write_integer(response.body, R"(,"offset":)", one.offset);
-      response.body += '}';
-    }
-  }
+  write_locations(response.body, append.stored());
   response.body += "]}\n";
   exchange.respond(std::move(response));
 }
@@ -256,9 +269,10 @@ void produce_records(Exchange& exchange) {
   append->options.partition = exchange.number("partition", 0, INT32_MAX);
   append->options.ack = to_ack(exchange.parameter("ack"));
   append->options.turn = exchange.context().next_turn++;
-  const auto parse = [&exchange, append] {
-    const std::string body = std::move(exchange.request.body);
-    append->records = parse_record_body(body, exchange.request.header("content-type").value_or(""));
+  append->records = [body = std::move(exchange.request.body),
+                     type = exchange.request.header("content-type").value_or("")](
+                        const gateway::RecordAppend::Add& add) {
+    read_record_body(body, type, add);
   };
   const auto send = [&exchange, append] {
     append->send(exchange, [&exchange, append] {
@@ -266,24 +280,15 @@ void produce_records(Exchange& exchange) {
       send_offsets(exchange, *append->batches);
     });
   };
-  if (const stream::TopicPtr topic = exchange.catalog().topic(name)) {
-    const auto encode = [&exchange, append, parse, topic] {
-      parse();
-      append->prepare(exchange.context(), topic);
-    };
-    return work_on_body(exchange, encode, send);
-  }
-  // Validation comes first, so that a refused request creates no topic.
-  const auto validate = [&exchange, append, parse, name] {
-    parse();
-    append->check_new_topic(exchange.context(), name);
-  };
   const auto opened = [&exchange, append, send](const stream::TopicPtr& topic) {
     work_on_body(
         exchange, [&exchange, append, topic] { append->prepare(exchange.context(), topic); }, send);
   };
-  work_on_body(exchange, validate,
-               [&exchange, name, opened] { open_topic(exchange, name, opened); });
+  if (const stream::TopicPtr topic = exchange.catalog().topic(name)) return opened(topic);
+  // Validation comes first, so that a refused request creates no topic.
+  work_on_body(
+      exchange, [&exchange, append, name] { append->check_new_topic(exchange.context(), name); },
+      [&exchange, name, opened] { open_topic(exchange, name, opened); });
 }
 
 void read_records(Exchange& exchange) {
@@ -301,15 +306,17 @@ void read_records(Exchange& exchange) {
       format_truncated(out, record, partition, bytes_max);
     };
   }
-  auto located = [&exchange, request](const Cursors& cursors) mutable {
+  const stream::TopicPartition from = request.from;
+  auto located = [&exchange, request = std::move(request)](const Cursors& cursors) mutable {
     request.offset = cursors.front().next;
     request.end = std::max(request.end, request.offset);
-    const auto send = [&exchange, partition = request.from.partition](const PagePtr& page) {
-      send_page(exchange, partition, *page);
+    auto send = [&exchange, call = exchange.shared_from_this(),
+                 partition = request.from.partition](const PagePtr& page) {
+      call->step([&] { send_page(exchange, partition, *page); });
     };
-    exchange.context().pages->read(request, exchange.then<PagePtr>(send));
+    exchange.context().pages->read(std::move(request), std::move(send));
   };
-  locate(exchange, {request.from}, parse_from(exchange, "start"), located);
+  locate(exchange, {from}, parse_from(exchange, "start"), std::move(located));
 }
 
 void tail_partition(Exchange& exchange) { tail(exchange, false); }

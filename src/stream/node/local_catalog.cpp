@@ -7,6 +7,7 @@
 
 #include "stream/api/service.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/node/settled_bounds.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/partition/write_cache.hpp"
 #include "stream/topic/metadata_format.hpp"
@@ -324,6 +325,16 @@ void LocalCatalog::erase_files(const TopicMetadata& topic) {
   // A topic that is not tiered has objects if it was restored from before it became so.
   if (ports_.tiering ? !ports_.tiering->remove_topic(topic) : is_tiered(topic.config)) return;
   (void)metadata_.write_now({{deleted_key(topic)}});
+}
+
+std::optional<PartitionDescription> settled_bounds(const Service& service,
+                                                   const TopicPartition& id) {
+  const auto* const catalog = dynamic_cast<const LocalCatalog*>(&service.catalog());
+  const std::shared_ptr<Partition> partition = catalog ? catalog->partition(id) : nullptr;
+  if (!partition) return std::nullopt;
+  const PartitionView view = partition->view();
+  if (!view.status.ok() || !view.log || view.stable != view.end) return std::nullopt;
+  return PartitionDescription{id, {}, view.start, view.high_watermark, view.stable};
 }
 
 }  // namespace varve::inline v0::stream

@@ -53,6 +53,20 @@ class Api(GatewayTest):
         self.produce("t", values)
         self.assertEqual(self.values("t", "max=1000"), values)
 
+    def test_a_page_counts_records_that_are_not_synced_yet(self):
+        for count in range(1, 40):
+            self.call("POST", "/v1/topics/t/records?ack=os", {"value": "x"})
+            self.assertEqual(self.page("t", "from=0&max=1")["end_offset"], count)
+
+    def test_a_malformed_record_is_reported_before_a_missing_partition(self):
+        self.create("old")
+        body = [{"value": "a"}, {"value": "b", "partition": 5}, {"value": "c", "partition": 6}]
+        for path in ("/v1/topics/old/records", "/v1/topics/new/records"):
+            self.refused(404, "unknown_partition", "POST", path, body, field="records[1].partition")
+            for query in ("", "?partition=7"):
+                self.refused(400, "invalid_record", "POST", path + query, [*body, {}],
+                             field="records[3]")
+
     def test_a_refusal_is_the_same_for_any_size_and_number_of_batches(self):
         self.create("t", 2, {"cleanup.policy": "compact", "max.message.bytes": "30000",
                              "message.timestamp.after.max.ms": "1000"})
