@@ -101,6 +101,8 @@ std::shared_ptr<Outcomes::Attempt> Outcomes::begin(const Work& kind, FindingScop
                                                    Millis extra, std::size_t source) {
   auto attempt = std::make_shared<Attempt>(kind, std::move(scope), extra, source);
   const std::lock_guard lock(attempts_mutex_);
+  // Freed one at a time, their memory stays in the allocator's cache.
+  if (!attempts_.empty() && attempts_.back().expired()) attempts_.pop_back();
   if (attempts_.size() >= prune_at_) {
     std::erase_if(attempts_, [](const auto& one) { return one.expired(); });
     prune_at_ = 2 * attempts_.size() + 16;

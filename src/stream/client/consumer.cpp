@@ -4,6 +4,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
@@ -207,31 +208,51 @@ void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition resul
       error = partition_error(wanted.from, result.status, available_offsets(result));
   }
   if (error || !result.batches.empty())
-    fetched_.push_back({wanted.from, {std::move(result), wanted.offset}, std::move(error)});
+    fetched_.push_back(
+        {wanted.from, &cursor, {std::move(result), wanted.offset}, std::move(error)});
 }
 
+// This and next() have one result each, which is filled in place. Copies took most of their time.
 Result<std::optional<Message>> Consumer::Impl::take() {
+  Result<std::optional<Message>> taken(std::in_place);
   for (; !fetched_.empty(); fetched_.pop_front()) {
     Fetched& front = fetched_.front();
-    auto record =
+    const auto record =
         front.error ? Result<std::optional<RecordView>>(*front.error) : front.records.next();
     if (!record.has_value()) {
+      taken = record.error();
       fetched_.pop_front();
-      return record.error();
+      return taken;
     }
-    cursors_.at(front.partition).position = front.records.next_offset();
-    if (*record) {
-      uncommitted_ = true;
-      return std::optional(Message{
-          front.partition.topic, static_cast<std::uint32_t>(front.partition.partition), **record});
-    }
+    front.cursor->position = front.records.next_offset();
+    if (!*record) continue;
+    uncommitted_ = true;
+    Message& message = **taken;
+    message.topic = front.partition.topic;
+    message.partition = static_cast<std::uint32_t>(front.partition.partition);
+    message.record = **record;
+    return taken;
   }
-  return std::optional<Message>();
+  taken->reset();
+  return taken;
+}
+
+// At most one tick of the kernel old. The exact clock costs more than decoding a record.
+Clock::time_point Consumer::Impl::recent_time() {
+  const std::int64_t tick_ms = detail::now_ms(nullptr, detail::Precision::tick);
+  if (std::exchange(recent_tick_ms_, tick_ms) != tick_ms) recent_time_ = Clock::now();
+  return recent_time_;
 }
 
 Result<std::optional<Message>> Consumer::Impl::next(Millis timeout) {
-  waits_ = true;
-  wakeup_->raise();  // it may leave records for try_next()
+  // It may leave records for try_next(), which alone lowers the flag.
+  if (!std::exchange(waits_, true)) wakeup_->raise();
+  auto message = recent_time() < check_at_ ? take() : std::optional<Message>();
+  if (message.has_value() && !*message) message = fetch_and_take(timeout);
+  return message;
+}
+
+Result<std::optional<Message>> Consumer::Impl::fetch_and_take(Millis timeout) {
   Clock::time_point now = Clock::now();
   const auto deadline = now + std::clamp<Millis>(timeout, Millis(0), std::chrono::hours(24 * 365));
   for (bool fetched = false;; fetched = true, now = Clock::now()) {

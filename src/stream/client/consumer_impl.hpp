@@ -63,6 +63,7 @@ struct Consumer::Impl {
   };
   struct Fetched {
     TopicPartition partition;
+    Cursor* cursor;  // `fetched_` is cleared whenever a cursor is erased
     FetchedRecords records;
     std::optional<Error> error;
   };
@@ -81,6 +82,7 @@ struct Consumer::Impl {
     return !service_->catalog().topic(cursor.topic_id);
   }
 
+  Clock::time_point recent_time();
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();
   Result<void> reset(const TopicPartition& partition, Cursor& cursor);
@@ -90,6 +92,7 @@ struct Consumer::Impl {
   void accept_results();
   void accept(const FetchPartition& wanted, FetchedPartition result);
   Result<std::optional<Message>> take();
+  Result<std::optional<Message>> fetch_and_take(Millis timeout);
   Result<CommitOffsets> prepare_commit(const TransactionRef& transaction);
   static Error commit_error(Errc code, const std::string& group);
 
@@ -115,6 +118,8 @@ struct Consumer::Impl {
   Fetching fetching_;
   std::deque<Fetched> fetched_;
   Clock::time_point check_at_{};  // when to send the next heartbeat
+  Clock::time_point recent_time_{};
+  std::int64_t recent_tick_ms_ = -1;
   std::size_t fetches_ = 0;
   bool waits_ = true;  // false during try_next()
   bool looking_up_ = false;

@@ -135,12 +135,12 @@ struct FetchedRecords::Impl {
   }
 
   // HeadersView reads the log's own encoding.
-  bool convert_headers(RawRecord& raw) {
-    headers.resize(raw.headers.size() + 2 * detail::varint_bytes_max);
+  bool convert_headers(Bytes in, std::uint32_t count) {
+    headers.resize(in.size() + 2 * detail::varint_bytes_max);
     std::byte* out = headers.data();
     Header one;
-    for (std::uint32_t i = 0; i < raw.header_count; ++i) {
-      if (!take_header(raw.headers, one)) return false;
+    for (std::uint32_t i = 0; i < count; ++i) {
+      if (!take_header(in, one)) return false;
       const Bytes name = bytes(one.name);
       out = std::copy(name.begin(), name.end(), detail::put_varint(out, name.size()));
       out = detail::put_varint(out, one.value ? one.value->size() + 1 : 0);
@@ -150,27 +150,36 @@ struct FetchedRecords::Impl {
     return true;
   }
 
-  Result<std::optional<RecordView>> next_in_batch() {
+  // Sets each field by itself, because the processor stalls on a copy of what was stored in parts.
+  // `view` is a new one. Returns false if the batch has no more.
+  Result<bool> next_in_batch(RecordView& view) {
     while (records_left > 0) {
       RawRecord raw;
       if (!take_record(records, raw)) return malformed_fetch();
       --records_left;
       const std::int64_t offset = BatchHeader::wrapping_add(header.base_offset, raw.offset_delta);
       if (offset < next_offset) continue;
-      if (raw.header_count != 0 && !convert_headers(raw)) return malformed_fetch();
+      if (raw.header_count != 0 && !convert_headers(raw.headers, raw.header_count))
+        return malformed_fetch();
       next_offset = BatchHeader::wrapping_add(offset, 1);
-      const Timestamp time{Millis(header.timestamp(raw.timestamp_delta))};
-      return std::optional(
-          RecordView{{static_cast<std::uint64_t>(offset)},
-                     {static_cast<std::uint32_t>(std::max(header.leader_epoch, 0))},
-                     time,
-                     time,
-                     raw.key,
-                     raw.value,
-                     {raw.header_count, headers}});
+      view.offset = {static_cast<std::uint64_t>(offset)};
+      view.epoch = {static_cast<std::uint32_t>(std::max(header.leader_epoch, 0))};
+      view.timestamp = view.append_time = Timestamp(Millis(header.timestamp(raw.timestamp_delta)));
+      if (raw.key) view.key.emplace(raw.key->data(), raw.key->size());
+      if (raw.value) view.value.emplace(raw.value->data(), raw.value->size());
+      if (raw.header_count != 0) view.headers = {raw.header_count, headers};
+      return true;
     }
     if (std::exchange(in_batch, false)) next_offset = std::max(next_offset, header.end_offset());
-    return std::optional<RecordView>();
+    return false;
+  }
+
+  Result<bool> next(RecordView& view) {
+    for (;;) {
+      VARVE_TRY_ASSIGN(const bool found, next_in_batch(view));
+      if (found || batches.empty()) return found;
+      VARVE_TRY(open_batch());
+    }
   }
 };
 
@@ -188,11 +197,12 @@ FetchedRecords& FetchedRecords::operator=(FetchedRecords&&) noexcept = default;
 FetchedRecords::~FetchedRecords() = default;
 
 Result<std::optional<RecordView>> FetchedRecords::next() {
-  for (;;) {
-    auto record = impl_->next_in_batch();
-    if (!record.has_value() || *record || impl_->batches.empty()) return record;
-    VARVE_TRY(impl_->open_batch());
-  }
+  Result<std::optional<RecordView>> record(std::in_place);
+  if (const auto found = impl_->next(**record); !found.has_value())
+    record = found.error();
+  else if (!*found)
+    record->reset();
+  return record;
 }
 
 std::int64_t FetchedRecords::next_offset() const noexcept { return impl_->next_offset; }
