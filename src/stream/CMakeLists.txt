@@ -175,9 +175,11 @@ set(sources
     topic/metadata_format.cpp
     topic/topic_rules.cpp
     topic/topic_settings.cpp
+    transaction/fewer_syncs.cpp
     transaction/id_cleanup.cpp
     transaction/producer_ids.cpp
     transaction/transaction_coordinator.cpp
+    transaction/transaction_listing.cpp
     transaction/transaction_record.cpp)
 set(requires core compress)
 if(TARGET varve_tier)

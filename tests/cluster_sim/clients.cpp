@@ -33,7 +33,9 @@ Result<stream::Producer> producer_of(const World& world, Broker& broker,
   return broker.producer(std::move(options));
 }
 
-Result<void> append(World& world, stream::Producer& producer, WriteId write, PartitionId to) {
+// Returns the offset of the first record.
+Result<std::int64_t> append(World& world, stream::Producer& producer, WriteId write,
+                            PartitionId to) {
   const Batch batch = draw_batch(world, write, to, dice().one_in(4) ? 3 : 1, /*has_keys=*/true);
   const std::deque<Contents> contents = contents_of(world, batch);
   std::vector<Record> records;
@@ -47,8 +49,9 @@ Result<void> append(World& world, stream::Producer& producer, WriteId write, Par
     VARVE_TRY_ASSIGN(const auto places, producer.append_batch(topic, records));
     first = places.at(0);
   }
-  see_stored(world, batch, static_cast<std::int64_t>(first.offset.value));
-  return {};
+  const auto offset = static_cast<std::int64_t>(first.offset.value);
+  see_stored(world, batch, offset);
+  return offset;
 }
 
 Result<void> append_alone(World& world, stream::Producer& producer, PartitionId to) {
@@ -93,8 +96,10 @@ Result<void> transact(World& world, Broker& broker, int node) {
     pace(world, 1500ms);
     VARVE_TRY_ASSIGN(auto transaction, producer.begin());
     const WriteId write = world.ledger.begin_write(true);
+    std::map<PartitionId, std::int64_t> last;
     for (int left = pick_number(dice(), 1, 4); left > 0; --left) {
-      VARVE_TRY(append(world, producer, write, any_partition(world)));
+      const PartitionId to = any_partition(world);
+      VARVE_TRY_ASSIGN(last[to], append(world, producer, write, to));
       scheduler().sleep(scheduler().vary(100ms));
     }
     // Long ones overlap each other, and the rolls and compactions of their partitions.
@@ -113,8 +118,8 @@ Result<void> transact(World& world, Broker& broker, int node) {
     // Another producer may have the next epoch, but only one that has started can use it.
     using enum stream::TransactionState;
     if (world.producers_started[id] == number)
-      world.durability.check_entry(
-          transaction_promise(id, {prepare_commit, complete_commit, empty}));
+      world.durability.check_commit(
+          transaction_promise(id, {prepare_commit, complete_commit, empty}), last);
   }
 }
 

@@ -167,6 +167,17 @@ void Durability::require_entries(Table table, const std::vector<TablePromise>& e
 
 void Durability::check_entry(const TablePromise& entry) { require_entries(entry.table, {entry}); }
 
+void Durability::check_commit(const TablePromise& decision,
+                              const std::map<PartitionId, std::int64_t>& last) {
+  Node& node = world_.nodes[0];
+  if (!world_.features.is_light && !node.membership && last.size() == 1) {
+    const simos::Outside at_once;
+    const auto& [in, offset] = *last.begin();
+    if (logs_.has_commit_marker(node, world_.ledger.partitions()[in].name(), offset)) return;
+  }
+  check_entry(decision);
+}
+
 void Durability::promise(TablePromise entry) {
   check_entry(promises_.emplace_back(std::move(entry)));
 }

@@ -25,6 +25,9 @@ class Durability {
   // Checks the entry now. After promise() it must stay, also through a restore.
   void check_entry(const TablePromise& entry);
   void promise(TablePromise entry);
+  // As check_entry() for the decision to commit. `last` has an offset of the transaction in each of
+  // its partitions. If a single broker has only one, a marker after that offset decides too.
+  void check_commit(const TablePromise& decision, const std::map<PartitionId, std::int64_t>& last);
   // The promised entries, and the ledger's offsets.
   void check_table(Table table);
 

@@ -2,6 +2,7 @@
 
 #include <fstream>
 
+#include "stream/format/stored_batch.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/encrypt/keys.hpp"
 #include "varve/log.hpp"
@@ -77,6 +78,15 @@ Fetched SyncedLogs::records(Node& node, const std::string& partition, std::int64
   Fetched found;
   read(node, partition, from, [&](const RecordView& record) {
     if (const auto id = id_of(record)) found.emplace_hint(found.end(), record.offset.value, *id);
+  });
+  return found;
+}
+
+bool SyncedLogs::has_commit_marker(Node& node, const std::string& partition, std::int64_t from) {
+  bool found = false;
+  read(node, partition, from, [&](const RecordView& record) {
+    for (const Header& header : record.headers)
+      if (header.name == stream::marker_header && text(*header.value) == "commit") found = true;
   });
   return found;
 }

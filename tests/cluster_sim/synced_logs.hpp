@@ -17,6 +17,7 @@ class SyncedLogs {
   // Of a partition, from an offset on. Uncommitted and aborted records count.
   Fetched records(Node& node, const std::string& partition, std::int64_t from);
   std::int64_t end_offset(Node& node, const std::string& partition);
+  bool has_commit_marker(Node& node, const std::string& partition, std::int64_t from);
   Values table(Node& node, const std::string& folder);
 
  private:

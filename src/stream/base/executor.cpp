@@ -1,5 +1,8 @@
 #include "stream/base/executor.hpp"
 
+#include <thread>
+
+#include "stream/base/idle_turn.hpp"
 #include "stream/base/task_group.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
@@ -10,8 +13,12 @@ namespace {
 
 thread_local const Executor* worker_of = nullptr;
 thread_local bool posted_next = false;  // and no worker was woken for it
+thread_local IdleTurn* wanted_turn = nullptr;
 
 }  // namespace
+
+IdleTurn::IdleTurn() noexcept { wanted_turn = this; }
+IdleTurn::~IdleTurn() { wanted_turn = nullptr; }
 
 Deferred::~Deferred() {
   for (const Task& task : tasks_) (void)detail::guarded(task);
@@ -167,6 +174,23 @@ struct Strand::Queue {
     return scheduled = !tasks.empty();
   }
 
+  // Runs `task` on this thread, unless the strand is busy. Returns whether work is left.
+  bool run_if_idle(const Task& task, const Task& rest) {
+    std::unique_lock lock(mutex);
+    // Its last task may have woken this thread, and lost the core to it. Each further task would
+    // then be queued, and do the same.
+    if (scheduled && tasks.empty()) {
+      lock.unlock();
+      std::this_thread::yield();
+      lock.lock();
+    }
+    if (std::exchange(scheduled, true)) return false;
+    lock.unlock();
+    (void)detail::guarded(task);
+    lock.lock();
+    return scheduled = rest || !tasks.empty();
+  }
+
   Executor* executor = nullptr;
   std::mutex mutex;
   std::vector<Task> tasks;
@@ -179,6 +203,17 @@ Strand::Strand(Executor& executor) : queue_(std::make_shared<Queue>()) {
 }
 
 void Strand::post(Task task) const {
+  if (IdleTurn* const turn = std::exchange(wanted_turn, nullptr)) {
+    if (!queue_->run_if_idle(task, turn->rest_)) return;
+    const auto resume = [queue = queue_, rest = std::move(turn->rest_)] {
+      if (rest) (void)detail::guarded(rest);
+      queue->executor->wake_for_next();
+      drain(queue);
+    };
+    // Out of memory. A strand whose turn is dropped would never run again.
+    if (!detail::guarded([&] { queue_->executor->post(resume); })) resume();
+    return;
+  }
   {
     const std::lock_guard lock(queue_->mutex);
     queue_->tasks.push_back(std::move(task));

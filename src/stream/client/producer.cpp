@@ -2,8 +2,10 @@
 #include <utility>
 
 #include "stream/base/context.hpp"
+#include "stream/base/task_group.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/producer_impl.hpp"
+#include "stream/partition/local_partition.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/dispose.hpp"
@@ -25,6 +27,21 @@ void end_producer(std::shared_ptr<Producer::Impl>& impl) noexcept {
 }
 
 }  // namespace
+
+// A batch whose caller waits for it: in the hands of the broker, or appended by the caller itself.
+struct Producer::Impl::Append {
+  const ProduceResult& wait() {
+    if (partition)
+      partition->finish(own);
+    else
+      own.result = stored.get();
+    return own.result;
+  }
+
+  std::future<ProduceResult> stored;
+  std::shared_ptr<LocalPartition> partition;  // if the caller has appended it
+  LocalPartition::OwnAppend own;
+};
 
 Producer::Impl::Impl(std::shared_ptr<Service> service, ProducerOptions options)
     : service_(std::move(service)),
@@ -53,6 +70,17 @@ Error Producer::Impl::error_of(Errc code, std::string context) const {
     return {code, std::move(context)};
   return {Errc::producer_fenced, "the transaction timed out, or a newer producer has the id '" +
                                      options_.transactional_id + "', or the idle id was evicted"};
+}
+
+// A partition does not know the producer id if a successor has another one.
+Error Producer::Impl::append_error(const Status& status) const {
+  const bool is_replaced = status.code == Errc::invalid_producer_id_mapping;
+  return error_of(is_replaced ? Errc::producer_fenced : status.code, status.message);
+}
+
+// Others depend on a socket thread or a thread of the broker, so those never write a log here.
+bool Producer::Impl::may_work_here() const {
+  return embedded_ != nullptr && detail::thread_role() == detail::ThreadRole::application;
 }
 
 Result<void> Producer::Impl::init() {
@@ -120,18 +148,18 @@ Result<void> Producer::Impl::enlist(std::vector<TopicPartition> partitions) {
 }
 
 // Leaves `builder` empty.
-Result<ProduceRequest> Producer::Impl::seal(TopicPartition to, BatchBuilder& builder) {
+Result<Buffer> Producer::Impl::seal(const TopicPartition& to, BatchBuilder& builder) {
   BatchBuilder taken = std::exchange(builder, {});
   BatchOptions options{options_.compression};
   if (in_transaction_) {
     VARVE_TRY(enlist({to}));
-    std::uint32_t& sequence = sequences_[{topics_.at(to.topic).metadata->id, to.partition}];
+    std::uint32_t& sequence =
+        sequences_[{transaction_.producer.id, topics_.at(to.topic).metadata->id, to.partition}];
     options = {options_.compression, transaction_.producer,
                static_cast<std::int32_t>(sequence & 0x7FFF'FFFF), true};
     sequence += static_cast<std::uint32_t>(taken.count());
   }
-  VARVE_TRY_ASSIGN(Buffer batch, taken.finish(options));
-  return make_produce_request(std::move(to), std::move(batch), options_.ack);
+  return taken.finish(options);
 }
 
 void Producer::Impl::note_error(const Error& error) {
@@ -149,13 +177,25 @@ void Producer::Impl::reserve(std::size_t bytes) {
   in_flight_->bytes += bytes;
 }
 
-// It counts as in flight, so that another thread's commit waits for it and sees its error.
-std::future<ProduceResult> Producer::Impl::start_append(TopicPartition to, BatchBuilder& builder) {
-  auto request = seal(std::move(to), builder);
+// A batch that goes to the broker's threads counts as in flight, so that another thread's commit
+// waits for it and sees its error. One that may run `on_this_thread` must not need that.
+Producer::Impl::Append Producer::Impl::start_append(TopicPartition to, BatchBuilder& builder,
+                                                    bool on_this_thread) {
+  Append started;
+  auto batch = seal(to, builder);
+  if (batch && on_this_thread && may_work_here()) {
+    started.partition = embedded_->local_partition(to);
+    if (started.partition &&
+        started.partition->try_append({to, Bytes(*batch), nullptr, options_.ack}, started.own))
+      return started;
+    started.partition.reset();
+  }
+  auto request = std::move(batch).transform([&](Buffer sealed) {
+    return make_produce_request(std::move(to), std::move(sealed), options_.ack);
+  });
   const std::size_t size = request ? request->batch.size() : 0;
-  std::future<ProduceResult> future;
   auto done = [state = in_flight_, size, transactional = in_transaction_,
-               tell = complete_future(future)](ProduceResult result) {
+               tell = complete_future(started.stored)](ProduceResult result) {
     {
       const std::lock_guard lock(state->mutex);
       if (transactional && !result.status.ok() && !state->transaction_error)
@@ -172,17 +212,18 @@ std::future<ProduceResult> Producer::Impl::start_append(TopicPartition to, Batch
   } else {
     done({to_status(request.error())});
   }
-  return future;
+  return started;
 }
 
 void Producer::Impl::write(TopicPartition to, BatchBuilder& builder) {
   if (builder.count() == 0) return;
   buffered_bytes_ -= builder.size_bytes();
-  auto request = seal(std::move(to), builder);
-  if (!request) return note_error(request.error());
-  const std::size_t size = request->batch.size();
+  auto batch = seal(to, builder);
+  if (!batch) return note_error(batch.error());
+  const std::size_t size = batch->size();
+  auto request = make_produce_request(std::move(to), *std::move(batch), options_.ack);
   reserve(size);
-  service_->produce(*std::move(request), [state = in_flight_, size](const ProduceResult& result) {
+  service_->produce(std::move(request), [state = in_flight_, size](const ProduceResult& result) {
     const std::lock_guard lock(state->mutex);
     if (!result.status.ok() && !state->error) state->error = result.status.error();
     state->bytes -= size;
@@ -198,15 +239,23 @@ void Producer::Impl::write_batch_of(const std::string& topic, std::int32_t parti
   if (batch != known->second.batches.end()) write({topic, partition}, batch->second);
 }
 
-void Producer::Impl::write_all() {
-  const std::lock_guard batches(batches_mutex_);
-  if (buffered_bytes_ == 0) return;
+std::vector<TopicPartition> Producer::Impl::buffered_partitions() const {
   std::vector<TopicPartition> partitions;
   for (const auto& [name, topic] : topics_) {
     for (const auto& [partition, builder] : topic.batches)
       if (builder.count() != 0) partitions.push_back({name, partition});
   }
-  (void)enlist(partitions);  // in one step; seal() reports an error
+  return partitions;
+}
+
+void Producer::Impl::write_all() {
+  const std::lock_guard batches(batches_mutex_);
+  if (buffered_bytes_ == 0) return;
+  const std::vector<TopicPartition> partitions = buffered_partitions();
+  // In one step; seal() reports an error. Otherwise it does not wait, as a TaskGroup requires.
+  const bool is_enlisted = enlist(partitions) && in_transaction_;
+  std::optional<TaskGroup> one_sync;
+  if (is_enlisted && embedded_ != nullptr) one_sync.emplace();
   for (const TopicPartition& to : partitions) write(to, topics_.at(to.topic).batches[to.partition]);
 }
 
@@ -236,11 +285,11 @@ Result<Location> Producer::Impl::append(std::string_view name, const Record& rec
   BatchBuilder builder;
   builder.add(record, now());
   write_all();
-  auto stored = start_append({std::string(name), target.second}, builder);
+  auto stored = start_append({std::string(name), target.second}, builder, !in_transaction_);
   lock.unlock();
 
-  const ProduceResult result = stored.get();
-  if (!result.status.ok()) return error_of(result.status.code, result.status.message);
+  const ProduceResult& result = stored.wait();
+  if (!result.status.ok()) return append_error(result.status);
   return Location{std::string(name),
                   static_cast<std::uint32_t>(target.second),
                   {static_cast<std::uint64_t>(result.base_offset)}};
@@ -251,7 +300,7 @@ Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name
   VARVE_TRY(AsyncAppends::check_may_wait());
   struct Part {
     BatchBuilder builder{};
-    std::future<ProduceResult> stored{};
+    Append stored{};
     std::uint64_t base_offset = 0;
   };
   std::map<std::uint32_t, Part> parts;
@@ -266,18 +315,21 @@ Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name
     builder.add(record, now());
   }
   write_all();
-  for (auto& [partition, part] : parts)
-    part.stored =
-        start_append({std::string(name), static_cast<std::int32_t>(partition)}, part.builder);
+  // The workers write and sync several partitions in parallel.
+  const bool on_this_thread = parts.size() == 1 && !in_transaction_;
+  for (auto& [partition, part] : parts) {
+    part.stored = start_append({std::string(name), static_cast<std::int32_t>(partition)},
+                               part.builder, on_this_thread);
+  }
   lock.unlock();
 
   Status status;
   for (auto& [partition, part] : parts) {
-    const ProduceResult result = part.stored.get();
+    const ProduceResult& result = part.stored.wait();
     if (status.ok()) status = result.status;
     part.base_offset = static_cast<std::uint64_t>(result.base_offset);
   }
-  if (!status.ok()) return error_of(status.code, status.message);
+  if (!status.ok()) return append_error(status);
   for (Location& one : locations) one.offset.value += parts.at(one.partition).base_offset;
   return locations;
 }
@@ -289,11 +341,10 @@ Result<void> Producer::Impl::drain() {
   in_flight_->changed.wait(lock, [&] { return in_flight_->bytes == 0; });
   if (const auto status = std::exchange(in_flight_->transaction_error, std::nullopt);
       status && !failure_)
-    failure_ = error_of(status->code, status->message);
+    failure_ = append_error(*status);
   const auto first = std::exchange(in_flight_->error, std::nullopt);
   if (!first) return {};
-  const Status status = to_status(*first);
-  Error error = error_of(status.code, status.message);
+  Error error = append_error(to_status(*first));
   if (in_transaction_ && !failure_) failure_ = error;
   return error;
 }
@@ -321,6 +372,7 @@ Result<void> Producer::Impl::begin() {
     return Error(Errc::invalid_txn_state, "set ProducerOptions::transactional_id");
   if (in_transaction_) return Error(Errc::invalid_txn_state, "a transaction is already open");
   if (needs_init_ || service_->is_closed()) VARVE_TRY(init());
+  if (embedded_ != nullptr) transaction_.producer = embedded_->begin_transaction(transaction_);
   in_transaction_ = true;
   return {};
 }
@@ -337,12 +389,27 @@ Result<void> Producer::Impl::commit_offsets(Consumer::Impl& consumer) {
   return error_of(status.code, status.message);
 }
 
+// Stores the remaining records and the offsets, which need not wait for each other. Only callers
+// with the lock touch the batches of a transactional producer.
+Result<void> Producer::Impl::write_transaction(Consumer::Impl* consumer) {
+  std::optional<Append> last;
+  if (const auto partitions = buffered_partitions(); partitions.size() == 1) {
+    const TopicPartition& to = partitions.front();
+    buffered_bytes_ = 0;
+    last = start_append(to, topics_.at(to.topic).batches[to.partition], true);
+  }
+  write_all();
+  auto offsets = consumer != nullptr && !failure_ ? commit_offsets(*consumer) : Result<void>();
+  const Status stored = last ? last->wait().status : Status();
+  (void)drain();
+  if (!stored.ok() && !failure_) failure_ = append_error(stored);
+  return failure_ ? Result<void>(*failure_) : offsets;
+}
+
 Result<void> Producer::Impl::commit(Consumer::Impl* consumer) {
   VARVE_TRY(service_->check_process());
   const std::lock_guard lock(mutex_);
-  (void)drain();
-  auto result = failure_ ? Result<void>(*failure_) : Result<void>();
-  if (result && consumer != nullptr) result = commit_offsets(*consumer);
+  auto result = write_transaction(consumer);
   if (!result) {
     (void)roll_back(consumer);
     return result;
@@ -369,7 +436,8 @@ Result<void> Producer::Impl::roll_back(Consumer::Impl* consumer) {
 Result<void> Producer::Impl::end(bool commit) {
   Errc error = Errc::none;
   if (std::exchange(begun_, false)) {
-    error = service_->ask(EndTransaction{transaction_, commit});
+    error = commit && may_work_here() ? embedded_->commit_transaction(transaction_)
+                                      : service_->ask(EndTransaction{transaction_, commit});
   }
   needs_init_ = failure_ || error != Errc::none;
   failure_.reset();

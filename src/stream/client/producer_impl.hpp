@@ -12,12 +12,14 @@
 #include <span>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <vector>
 
 #include "stream/api/service.hpp"
 #include "stream/client/async_appends.hpp"
 #include "stream/client/shared_partitioner.hpp"
 #include "stream/format/records.hpp"
+#include "stream/node/local_node.hpp"
 #include "varve/stream/producer.hpp"
 
 namespace varve::inline v0::stream {
@@ -66,12 +68,14 @@ struct Producer::Impl {
     std::optional<Status> transaction_error;  // the first of an append in a transaction
   };
 
+  struct Append;
+
   // Takes the lock, after all that earlier calls have left to do.
   Result<std::unique_lock<std::mutex>> enter();
   // These do not wait for the broker outside a transaction. write() requires batches_mutex_.
   void write_batch_of(const std::string& topic, std::int32_t partition);
   void write(TopicPartition to, BatchBuilder& builder);
-  Result<ProduceRequest> seal(TopicPartition to, BatchBuilder& builder);
+  Result<Buffer> seal(const TopicPartition& to, BatchBuilder& builder);
   void reserve(std::size_t bytes);
   void note_error(const Error& error);
 
@@ -79,16 +83,21 @@ struct Producer::Impl {
   Result<std::pair<Topic*, std::int32_t>> route(std::string_view name, const Record& record);
   Result<void> enlist(std::vector<TopicPartition> partitions);
   void await_room();
-  std::future<ProduceResult> start_append(TopicPartition to, BatchBuilder& builder);
+  Append start_append(TopicPartition to, BatchBuilder& builder, bool on_this_thread);
+  std::vector<TopicPartition> buffered_partitions() const;
   void write_all();
+  Result<void> write_transaction(Consumer::Impl* consumer);
   Result<void> drain();
   Result<void> roll_back(Consumer::Impl* consumer);
   Result<void> commit_offsets(Consumer::Impl& consumer);
   Result<void> end(bool commit);
   Error error_of(Errc code, std::string context) const;
+  Error append_error(const Status& status) const;
+  bool may_work_here() const;
   Timestamp now() const { return service_->options().environment->now(); }
 
   const std::shared_ptr<Service> service_;
+  EmbeddedAccess* const embedded_ = embedded_access(*service_);  // null in a cluster
   ProducerOptions options_;
   SharedPartitioner partitioner_{std::move(options_.partitioner)};
   AsyncAppends async_{*service_, options_, partitioner_,
@@ -113,7 +122,8 @@ struct Producer::Impl {
   bool needs_init_ = false;       // after an error, the sequences are unknown
   std::optional<Error> failure_;  // of a record of the transaction
   std::set<TopicPartition> enlisted_;
-  std::map<std::pair<Uuid, std::int32_t>, std::uint32_t> sequences_;
+  // By producer id, topic and partition.
+  std::map<std::tuple<std::int64_t, Uuid, std::int32_t>, std::uint32_t> sequences_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -62,7 +62,8 @@ CoordinatorShard::CoordinatorShard(Context& context, Stores stores, const Ports&
            ports.write_marker,
            [this](const auto& group, auto producer, bool commit, auto done) {
              groups_.complete_transaction(group, producer.id, commit, std::move(done));
-           }}),
+           },
+           /*writes_behind=*/!ports.is_replicated}),
       offsets_topic_(std::make_shared<OffsetsTopic>(
           context, stores.producer_ids, [this] { groups_.publish_to(*offsets_topic_); })) {}
 

@@ -6,10 +6,12 @@
 
 #include "stream/base/anchored_volume.hpp"
 #include "stream/base/missing_folder.hpp"
+#include "stream/base/watched_request.hpp"
 #include "stream/coordinator/coordinator_shard.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/node/local_catalog.hpp"
 #include "stream/node/node_service.hpp"
+#include "stream/partition/local_partition.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/topic/broker_options.hpp"
 #include "stream/topic/metadata_format.hpp"
@@ -19,7 +21,7 @@
 namespace varve::inline v0::stream {
 namespace {
 
-class LocalNode final : public BrokerNode {
+class LocalNode final : public BrokerNode, public EmbeddedAccess {
  public:
   LocalNode(std::shared_ptr<Volume> volume, BrokerOptions options)
       : BrokerNode(std::move(volume), std::move(options)),
@@ -101,6 +103,7 @@ class LocalNode final : public BrokerNode {
     if (partition_ports_.tiering) partition_ports_.tiering->stop();
     closed_ = catalog_.close().result();
     context_.executor.stop();
+    transaction_table_.kick();  // on this thread, for the writes that nobody waits for
     for (Table* table : {&transaction_table_, &group_table_, &metadata_})
       if (auto closed = table->close(); closed_) closed_ = std::move(closed);
     context_.journal.close();
@@ -114,6 +117,24 @@ class LocalNode final : public BrokerNode {
     return catalog_.partition(id);
   }
   Status missing(const TopicPartition& id) const override { return unknown_partition(id); }
+
+  std::shared_ptr<LocalPartition> local_partition(const TopicPartition& id) const override {
+    return std::static_pointer_cast<LocalPartition>(catalog_.partition(id));
+  }
+  ProducerId begin_transaction(const TransactionRef& caller) override {
+    return shard_.transactions().begin_embedded(caller);
+  }
+  Errc commit_transaction(const TransactionRef& caller) override {
+    const auto write_here = [&](const TopicPartition& id) {
+      const auto partition = local_partition(id);
+      return partition && partition->try_commit(caller.producer);
+    };
+    return wait_for<Errc>([&](Done<Errc> done) {
+      Sent<EndTransaction> sent{{caller, true}, std::move(done)};
+      watch_request(*context_.outcomes, Outcomes::Role::owner, sent);
+      shard_.transactions().commit_embedded(caller, write_here, std::move(sent.done));
+    });
+  }
 
   void coordinate(CoordinatorRequest sent) override {
     // Opening a partition may rewind its offsets.
@@ -205,6 +226,11 @@ Result<std::shared_ptr<Service>> open_local_node(std::shared_ptr<Volume> volume,
   const auto node = std::make_shared<LocalNode>(std::move(volume), std::move(options));
   VARVE_TRY(node->open());
   return std::shared_ptr<Service>(node, &node->service());
+}
+
+EmbeddedAccess* embedded_access(Service& service) {
+  const auto* const direct = dynamic_cast<NodeService*>(&service);
+  return direct != nullptr ? dynamic_cast<LocalNode*>(&direct->node()) : nullptr;
 }
 
 }  // namespace varve::inline v0::stream

@@ -4,11 +4,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/base/idle_turn.hpp"
 #include "stream/partition/partition_space.hpp"
 #include "stream/partition/transaction_checks.hpp"
 #include "stream/partition/write_cache.hpp"
+#include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+Error append_out_of_memory() {
+  return {std::make_error_code(std::errc::io_error), "out of memory"};
+}
+
+}  // namespace
 
 void LocalPartition::produce(ProduceRequest request, Done<ProduceResult> done) {
   post([this, request = std::move(request), done = std::move(done)]() mutable {
@@ -50,9 +59,11 @@ void LocalPartition::run_produce(ProduceRequest request, Done<ProduceResult> don
   ProduceResult result;
   if (!detail::guarded([&] {
         result.status = ensure_online();
-        if (result.status.ok() && rewinds_ == 0) result = append_request(request, end);
+        if (!result.status.ok() || rewinds_ != 0) return;
+        if (const auto appended = append_request(request, result, end); !appended)
+          result = {note_failure(appended.error())};
       }))
-    result = {note_failure({std::make_error_code(std::errc::io_error), "out of memory"})};
+    result = {note_failure(append_out_of_memory())};
   if (result.status.ok() && rewinds_ != 0) {
     held_back_.emplace_back([this, request = std::move(request), done = std::move(done)]() mutable {
       run_produce(std::move(request), std::move(done));
@@ -68,39 +79,118 @@ void LocalPartition::run_produce(ProduceRequest request, Done<ProduceResult> don
   flusher().when_visible(flushes_, end, std::move(reply));
 }
 
-// Sets `end` if the reply must wait until the records below that offset are visible.
-ProduceResult LocalPartition::append_request(const ProduceRequest& request, std::int64_t& end) {
-  ProduceResult result;
+bool LocalPartition::try_append(const ProduceRequest& request, OwnAppend& own) {
+  own.attempt = context().outcomes->begin(work::appends, {id().topic, id().partition});
+  bool has_run = false;
+  IdleTurn turn;
+  post([this, &request, &own, &has_run, &turn] {
+    if (!is_ready()) return;
+    has_run = true;
+    Result<void> appended;
+    const bool returned =
+        detail::guarded([&] { appended = append_request(request, own.result, own.end); });
+    if (own.end > state().high_watermark()) own.log = state().log();
+    if (returned && appended) return;
+    // Going offline calls the callbacks of other requests.
+    own.result.status.code = Errc::storage_error;
+    const auto noted = std::make_shared<std::promise<Status>>();
+    turn.hand_over(
+        [self = shared(), noted, cause = returned ? appended.error() : append_out_of_memory()] {
+          noted->set_value(self->note_failure(cause));
+        });
+    own.failure = noted->get_future();
+  });
+  if (!has_run) own.attempt.reset();
+  return has_run;
+}
+
+void LocalPartition::finish(OwnAppend& own) {
+  Status& status = own.result.status;
+  if (own.failure.valid()) status = own.failure.get();
+  if (!status.ok())
+    ++context().counters.batches_refused;
+  else if (own.log)
+    status = sync_own(own);
+  context().outcomes->end(*own.attempt, status.code, status.message, Outcomes::Role::owner);
+}
+
+// The log lets it share a sync with other threads and with the Flusher.
+Status LocalPartition::sync_own(const OwnAppend& append) {
+  const std::shared_ptr<PartitionLog>& log = append.log;
+  const auto synced = log->core().sync();
+  if (synced) {
+    ++context().counters.flushes;
+    state().publish(*log);
+    return {};
+  }
+  // The strand may be closing the log, which syncs it.
+  on_sync_failure(log, synced.error());
+  const auto settled = std::make_shared<std::promise<void>>();
+  const std::future<void> turn = settled->get_future();
+  post([settled] { settled->set_value(); });
+  turn.wait();
+  if (log->core().durable_offset() >= as_offset(append.end)) return {};
+  return to_status(Error(varve::Errc::failed, synced.error().message()));
+}
+
+// The sync holds up the strand, so it is only for a partition that nobody else is writing to.
+bool LocalPartition::try_commit(ProducerId producer) {
+  bool is_durable = false;
+  IdleTurn turn;
+  post([this, producer, &is_durable, &turn] {
+    if (!is_ready() || state().high_watermark() < state().end()) return;
+    Result<void> appended;
+    const bool returned = detail::guarded([&] {
+      StoredBatch marker = make_stored_marker(producer, true, context().now_ms());
+      appended = append(marker, Marker{true}, {}, /*syncs_first=*/true);
+    });
+    is_durable = returned && appended;
+    if (is_durable) return;
+    turn.hand_over([self = shared(), cause = returned ? appended.error() : append_out_of_memory()] {
+      (void)self->note_failure(cause);
+    });
+  });
+  return is_durable;
+}
+
+// Fills in `result`, which is a success so far, and sets `end` if the reply must wait until the
+// records below that offset are visible. An error is one of the log, for note_failure().
+Result<void> LocalPartition::append_request(const ProduceRequest& request, ProduceResult& result,
+                                            std::int64_t& end) {
+  const auto refuse = [&result](const Status& why) {
+    result.status = why;
+    return Result<void>();
+  };
   auto batch = accept(request, result);
-  if (!batch) return result;
+  if (!batch) return {};
   const BatchHeader& header = batch->header;
   const ProducerState::Verdict verdict = state().producers().check(header, request.sent_after);
-  if (!verdict.status.ok()) return {verdict.status};
+  if (!verdict.status.ok()) return refuse(verdict.status);
   if (!verdict.duplicate_of) {
     if (!request.transactional_id.empty())
       result.status = check_transaction_start(state().producers(), header);
-    if (!result.status.ok()) return result;
+    if (!result.status.ok()) return {};
     // Markers use this strand too, so none can come between the check and the append.
     const Errc refused =
         header.transactional() ? ports().check_transaction(header.producer, id()) : Errc::none;
-    if (refused != Errc::none) return {unconfirmed_status(refused)};
-    if (Status status = state().admit_producer(header.producer); !status.ok()) return {status};
-    if (result.status = admit(header.size); !result.status.ok()) {
+    if (refused != Errc::none) return refuse(unconfirmed_status(refused));
+    if (const Status status = state().admit_producer(header.producer); !status.ok())
+      return refuse(status);
+    if (const Status status = admit(header.size); !status.ok()) {
       state().change_producers([&](auto& all) { all.add_failure(header, batch->base_time_ms); });
-      return result;
+      return refuse(status);
     }
-    if (auto appended = append(*batch, std::nullopt, request.sent_after); !appended)
-      return {note_failure(appended.error())};
+    VARVE_TRY(append(*batch, std::nullopt, request.sent_after));
   }
   result = produced(header, verdict.duplicate_of);
   // A committed transaction must not lose records, whatever its producer asked for.
   if (request.ack != Ack::os || header.transactional())
     end = std::min(state().end(), result.base_offset + header.count);
-  return result;
+  return {};
 }
 
 Result<void> LocalPartition::append(StoredBatch& batch, const std::optional<Marker>& marker,
-                                    const SentAfter& sent_after) {
+                                    const SentAfter& sent_after, bool syncs_first) {
   auto stored = state().log() ? Result<void>() : open_log(true);
   batch.header.base_offset = state().end();
   place_batch(batch.batch().data(), state().end(), 0);
@@ -112,14 +202,19 @@ Result<void> LocalPartition::append(StoredBatch& batch, const std::optional<Mark
     state().change_producers([&](auto& all) { all.add_failure(batch.header, batch.base_time_ms); });
     return stored;
   }
+  if (syncs_first) {
+    if (const auto synced = state().log()->core().sync(); !synced)
+      return Error(varve::Errc::failed, synced.error().message());
+    ++context().counters.flushes;
+  }
   const bool caches = cache()->is_enabled();
   const std::int64_t end = batch.header.end_offset();
   if (caches && (marker || batch.header.transactional() ||
                  !admits_to_cache(end, encoded.bytes.size()) || !cache()->keeps_unsynced()))
     state().require_sync(end);
   auto applied = state().apply(batch, marker, sent_after);
-  if (caches) state().publish(*state().log());
-  if (!caches || state().high_watermark() < state().end()) flusher().appended(flushes_);
+  if (caches || syncs_first) state().publish(*state().log());
+  if (state().high_watermark() < state().end()) flusher().appended(flushes_);
   space()->fit_segments(state().log()->core());
   return applied;
 }

@@ -3,10 +3,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <future>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
+#include "stream/base/outcomes.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
@@ -15,6 +18,23 @@ namespace varve::inline v0::stream {
 class LocalPartition final : public Partition {
  public:
   using Partition::Partition;
+
+  // An append on the thread that waits for it.
+  struct OwnAppend {
+    std::shared_ptr<Outcomes::Attempt> attempt{};
+    ProduceResult result{};
+    std::shared_ptr<PartitionLog> log{};  // if it must be synced below `end`
+    std::int64_t end = 0;
+    std::future<Status> failure{};  // if a worker deals with one
+  };
+  // For a thread of the application; both may wait for the disk, and neither calls a callback of
+  // another request. The first is produce() without the sync, for a request that has no
+  // `transactional_id`. Unless the log is open and the strand idle, it only returns false.
+  bool try_append(const ProduceRequest& request, OwnAppend& own);
+  void finish(OwnAppend& own);  // `own.result` is then the reply
+  // In the same way, for a commit marker that has no stored decision, and so is applied only once it
+  // is on disk. After false, it may or may not be in the log.
+  bool try_commit(ProducerId producer);
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
   void write_marker(const MarkerRequest& request, Done<Status> done) override;
@@ -34,6 +54,7 @@ class LocalPartition final : public Partition {
   }
   Flusher& flusher() const { return *ports().flusher; }
   void on_sync_failure(const std::shared_ptr<PartitionLog>& log, const Error& error);
+  Status sync_own(const OwnAppend& append);
 
   // On the strand (local_partition_open.cpp).
   Status ensure_online();
@@ -49,11 +70,13 @@ class LocalPartition final : public Partition {
   Status reconfigure(bool reopens) override;
 
   // On the strand (local_partition.cpp).
+  bool is_ready() const { return state().status().ok() && state().log() && rewinds_ == 0; }
   void join_and_produce(ProduceRequest request, Done<ProduceResult> done);
   void run_produce(ProduceRequest request, Done<ProduceResult> done);
-  ProduceResult append_request(const ProduceRequest& request, std::int64_t& end);
+  Result<void> append_request(const ProduceRequest& request, ProduceResult& result,
+                              std::int64_t& end);
   Result<void> append(StoredBatch& batch, const std::optional<Marker>& marker,
-                      const SentAfter& sent_after = {});
+                      const SentAfter& sent_after = {}, bool syncs_first = false);
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
   void resume_deletion() override;

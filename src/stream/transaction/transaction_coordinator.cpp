@@ -5,22 +5,14 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/task_group.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr std::size_t transactional_id_bytes_max = 4096;
 constexpr Millis transaction_retry{500};
 constexpr const char* coordinator_stopped = "the coordinator has stopped";
-
-TransactionDescription describe_record(const std::string& id, const TransactionRecord& record) {
-  return {id,
-          Errc::none,
-          record.state,
-          record.producer,
-          record.timeout,
-          record.start_ms,
-          {record.partitions.begin(), record.partitions.end()}};
-}
 
 Status check_init(const InitProducer& request, const TransactionLimits& limits) {
   if (request.transactional_id->empty() ||
@@ -121,11 +113,15 @@ void TransactionCoordinator::adopt(Iterator entry, TransactionRecord record) {
     ++state.transactions;
   }
   if (record.is_decided()) state.unwritten = record;
+  if (record.state == TransactionState::prepare_commit) state.committed_id = record.producer.id;
   if (record.state != TransactionState::ongoing) state.joined = false;
   if (record.state == TransactionState::prepare_abort) state.offsets_from = Clock::now();
   if (record.state == TransactionState::empty)
     state.requests_from = state.offsets_from = Clock::time_point::min();
-  if (record.producer.id != state.record.producer.id) state.inherited = state.revoked = false;
+  if (record.producer.id != state.record.producer.id) {
+    state.inherited = state.revoked = false;
+    state.other_id.reset();
+  }
   by_producer_.erase(state.record.producer.id);
   state.record = std::move(record);
   by_producer_[state.record.producer.id] = &state.record;
@@ -148,7 +144,7 @@ void TransactionCoordinator::release(Iterator entry, Deferred& after) {
   }
   if (state.busy) return;
   const Clock::time_point retry = Clock::now() + transaction_retry;
-  if (state.record.is_decided() || state.awaits_fencing())
+  if (state.record.is_decided() || state.awaits_fencing() || state.unsaved)
     set_timer(entry, retry);
   else if (state.record.state == TransactionState::ongoing)
     set_timer(entry, state.deadline > Clock::now() ? state.deadline : retry);
@@ -182,6 +178,9 @@ void TransactionCoordinator::on_timer(const std::string& id) {
       store(entry,
             state.joined ? state.record.ended(false, state.inherited) : state.record.fenced({}),
             nullptr, after);
+    } else if (std::exchange(state.unsaved, false)) {
+      write_behind(entry->first, state.record);
+      release(entry, after);
     }
   });
 }
@@ -204,8 +203,14 @@ void TransactionCoordinator::store(Iterator entry, TransactionRecord next, Done<
       return after.reply(done, Errc::policy_violation);
     charge.set(size);
   }
-  entry->second.busy = true;
   next.update_ms = context_.now_ms();
+  if (may_write_behind(entry->second, next)) {
+    write_behind(entry->first, next);
+    adopt(entry, std::move(next));
+    if (done) after.reply(done, Errc::none);
+    return release(entry, after);
+  }
+  entry->second.busy = true;
   Store::Changes changes{{entry->first, next.encode()}};
   table_.enqueue(std::move(changes), [this, entry, next = std::move(next),
                                       done = std::move(done)](const Status& status) mutable {
@@ -252,6 +257,8 @@ void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
   };
   const Gather<Status> written(todo.partitions.size() + todo.groups.size(), std::move(finish));
   std::size_t slot = 0;
+  std::optional<TaskGroup> one_sync;
+  if (ports_.writes_behind) one_sync.emplace();
   for (const TopicPartition& partition : todo.partitions)
     ports_.write_marker({partition, todo.producer, commit}, written.slot(slot++));
   for (const std::string& group : todo.groups)
@@ -562,35 +569,6 @@ bool TransactionCoordinator::owes_offsets(std::int64_t producer_id,
   const std::lock_guard lock(mutex_);
   const auto found = by_producer_.find(producer_id);
   return found != by_producer_.end() && found->second->groups.contains(group);
-}
-
-Listing<TransactionDescription> TransactionCoordinator::handle(
-    const ListTransactions& /*request*/) const {
-  Listing<TransactionDescription> all;
-  const std::lock_guard lock(mutex_);
-  for (const auto& [id, entry] : entries_)
-    if (entry.record.producer.id >= 0) all.items.push_back(describe_record(id, entry.record));
-  return all;
-}
-
-TransactionDescription TransactionCoordinator::handle(const DescribeTransaction& request) const {
-  const std::lock_guard lock(mutex_);
-  const auto entry = entries_.find(request.id);
-  if (entry == entries_.end() || entry->second.record.producer.id < 0)
-    return request.failed({Errc::transactional_id_not_found});
-  return describe_record(entry->first, entry->second.record);
-}
-
-std::size_t TransactionCoordinator::size() const {
-  const std::lock_guard lock(mutex_);
-  return entries_.size();
-}
-
-std::size_t TransactionCoordinator::open_count() const {
-  const std::lock_guard lock(mutex_);
-  return static_cast<std::size_t>(
-      std::count_if(entries_.begin(), entries_.end(),
-                    [](const auto& item) { return item.second.record.is_open(); }));
 }
 
 }  // namespace varve::inline v0::stream

@@ -23,8 +23,9 @@
 
 namespace varve::inline v0::stream {
 
-// Any thread; no member but load() blocks. A state takes effect once it is on disk. The decision is
-// stored before any marker is written, and markers are written again until all are on disk.
+// Any thread; only load() and commit_embedded() block. A state takes effect once it is on disk, except for those
+// in fewer_syncs.cpp. The decision is stored before any marker is written, and markers are written
+// again until all are on disk.
 class TransactionCoordinator {
  public:
   // Called without the coordinator's lock. The last two must be idempotent.
@@ -33,6 +34,8 @@ class TransactionCoordinator {
     std::function<void(const MarkerRequest&, Done<Status>)> write_marker;
     std::function<void(const std::string& group, ProducerId, bool commit, Done<Status>)>
         end_offsets;
+    // For a single node, which must kick the table once more when its threads have stopped.
+    bool writes_behind = false;
   };
 
   TransactionCoordinator(Context& context, Store& table, ProducerIds& ids, Ports ports)
@@ -58,6 +61,15 @@ class TransactionCoordinator {
   }
   Errc handle(const OwesMarker& request) const;
   void expire();
+  // Before each transaction of a producer that ends with this process. Returns the producer id for
+  // it: one of two, which alternate after each decision to commit, share the epoch and have their own sequences.
+  ProducerId begin_embedded(const TransactionRef& caller);
+  // Returns whether a commit marker is on disk. Readers must not see it any earlier.
+  using DecidingMarker = std::function<bool(const TopicPartition&)>;
+  // As EndTransaction, for such a producer whose records are on disk. A transaction with one
+  // partition and no group needs no stored decision, if `write_marker` succeeds on this thread.
+  void commit_embedded(const TransactionRef& caller, const DecidingMarker& write_marker,
+                       Done<Errc> done);
 
   Errc check_write(ProducerId producer, const TopicPartition& partition) const;
   Errc check_offsets(const TransactionRef& transaction, const std::string& group);
@@ -89,10 +101,19 @@ class TransactionCoordinator {
     // The least SentAfter of a request to this coordinator, and of a commit of offsets.
     Clock::time_point requests_from = Clock::time_point::min();
     Clock::time_point offsets_from = Clock::time_point::min();
-    std::weak_ptr<Joins> joins{};    // those among `waiting`, which share one write
-    bool joined = false;             // the ongoing transaction is known to be of version 2
-    std::uint64_t transactions = 0;  // begun since it was loaded
+    std::weak_ptr<Joins> joins{};            // those among `waiting`, which share one write
+    bool joined = false;                     // the ongoing transaction is known to be of version 2
+    std::uint64_t transactions = 0;          // begun since it was loaded
+    ProducerId embedded{};                   // the last result of begin_embedded()
+    std::optional<std::int64_t> other_id{};  // for the next one
+    bool unsaved = false;                    // a write that nobody waited for has failed
+    std::int64_t committed_id = -1;  // the producer id of the last stored decision to commit
 
+    // Whether a restart could still send commit markers that would end this id's next transaction.
+    bool may_repeat_commit() const {
+      return record.state == TransactionState::complete_commit &&
+             record.producer.id == committed_id;
+    }
     bool awaits_fencing() const {
       return revoked && record.producer.id >= 0 &&
              (record.producer.epoch <= TransactionRecord::epoch_max || record.previous.id >= 0);
@@ -115,6 +136,8 @@ class TransactionCoordinator {
   void end_epoch(Iterator entry, const EndTransactionEpoch& request, Done<InitProducerResult> done,
                  Deferred& after);
   void store(Iterator entry, TransactionRecord next, Done<Errc> done, Deferred& after);
+  bool may_write_behind(const Entry& state, const TransactionRecord& next) const;
+  void write_behind(const std::string& id, const TransactionRecord& record);
   void adopt(Iterator entry, TransactionRecord record);
   void release(Iterator entry, Deferred& after);
   void set_timer(Iterator entry, std::optional<Clock::time_point> when);
@@ -138,6 +161,7 @@ class TransactionCoordinator {
   std::unordered_map<std::int64_t, const TransactionRecord*> by_producer_;
   std::set<std::string> unfenced_;  // revoked, but not yet in the table
   Task on_fenced_;
+  bool kick_due_ = false;  // a timer is going to start the queued writes
   std::optional<std::int64_t> last_eviction_ms_;
 };
 
