@@ -93,6 +93,9 @@ void World::add_reader_after_restart(Node& leader, Node& late) {
 }
 
 void World::transfer_beside_readers(Node& leader, Node& rival) {
+  // A restart may reveal rot that the cache hid, and a damaged replica refuses to lead.
+  const auto is_damaged = [](const auto& node) { return node->runs() && node->replica->damage(); };
+  run_until([&] { return std::ranges::none_of(nodes_, is_damaged); }, "damage is not repaired");
   const std::uint64_t term = leader.replica->term();
   leader.replica->hand_over(0, [](const Result<void>&) {});
   for (const std::uint64_t end = now + 300 * millisecond; now < end; run_for(millisecond))
