@@ -167,6 +167,25 @@ TEST_CASE("truncate_suffix: an end between frames holds without the manifest", "
   storage->on_call({});
 }
 
+TEST_CASE("truncate_suffix: the segment after a tail is replaced in one step", "[log][truncate]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage, {.background = Background::manual, .reuse_segments = true});
+  for (const char* value : {"kept", "removed"}) REQUIRE(append_text(log, value, {Ack::disk}));
+  REQUIRE(log.truncate_suffix({1}));
+  const std::array<Record, 2> batch{{{.value = bytes("new")}, {.value = bytes("cut")}}};
+  REQUIRE(log.append(batch));
+  int kills = 0;
+  storage->on_call([&](StorageOp op, std::string_view) {
+    if (op != StorageOp::rename) return;
+    ++kills;
+    const auto values = salvaged_values(*storage->copy_after_kill(make_memory_storage()).value());
+    CHECK(values.at(1) == "new");
+  });
+  REQUIRE(log.truncate_suffix({2}));
+  storage->on_call({});
+  CHECK(kills != 0);
+}
+
 TEST_CASE("truncate_suffix: a read-only log that reloads meanwhile notices it", "[log][truncate]") {
   const auto files = make_memory_storage();
   const auto watched = std::make_shared<FaultyStorage>(files);

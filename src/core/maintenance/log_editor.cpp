@@ -159,7 +159,7 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
 // The next segment's first frame names the end before a tail. A file without a tail needs only its
 // name, and shares that sync with the next segment, which the next append would have to begin anyway.
 Result<void> LogEditor::secure_end(std::uint64_t end_offset, bool has_new_name) {
-  const bool has_tail = reclaimer.has_tail_at(end_offset);
+  const bool has_tail = core.space.has_tail_at(end_offset);
   if (!has_tail && !has_new_name) return {};
   bool has_next = false;
   (void)guarded([&] { has_next = appender.reserve_append(0).has_value(); });

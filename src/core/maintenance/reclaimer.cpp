@@ -178,12 +178,6 @@ void Reclaimer::erase_when_due(Deadline& next) {
   core_.tell_trouble(erased.error());
 }
 
-bool Reclaimer::has_tail_at(std::uint64_t end_offset) {
-  Deadline ignored;
-  return std::ranges::count(space_.due_tails(/*all=*/true, ignored), end_offset,
-                            &SegmentMeta::end_offset) != 0;
-}
-
 Result<void> Reclaimer::erase_tails(std::uint64_t end_offset_min) {
   Deadline ignored;
   Result<void> all;

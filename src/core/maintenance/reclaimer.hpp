@@ -36,8 +36,6 @@ class Reclaimer {
   // Ends a call that has moved the start. An error: removed records that had to be erased are not.
   Result<void> finish_trim();
 
-  bool has_tail_at(std::uint64_t end_offset);
-
   // Erases the tails of the segments that end at or after this offset.
   Result<void> erase_tails(std::uint64_t end_offset_min = 0);
 

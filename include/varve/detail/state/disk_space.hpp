@@ -84,6 +84,11 @@ class DiskSpace {
   void add_tail(const SegmentMeta& segment, std::uint64_t file_bytes, bool is_new);
   // The listed segments whose tails must go now, or `all` that have one.
   std::vector<SegmentMeta> due_tails(bool all, Deadline& next);
+  bool has_tail_at(std::uint64_t end_offset) {
+    Deadline ignored;
+    const std::vector<SegmentMeta> all = due_tails(/*all=*/true, ignored);
+    return std::ranges::count(all, end_offset, &SegmentMeta::end_offset) != 0;
+  }
   void note_tail_erased(std::uint64_t id) {
     const std::lock_guard lock(mutex_);
     std::erase_if(tails_, [&](const Tail& tail) { return tail.segment.id == id; });

@@ -46,9 +46,11 @@ inline Result<void> put_in_place(VersionSet& versions, const Rewritten& made) {
   old.reserve(made.replaced.size());
   for (const SegmentMeta& one : made.replaced)
     old.push_back({.id = one.id, .base_offset = one.base_offset, .used_bytes = one.end_position});
-  // Renaming over the first original would free it at once.
+  // Renaming over the first original would free it at once. But after a tail the name must never be
+  // missing, because its file tells salvage where the segment before it ends.
   const auto vacate = [&] {
-    if (!old.empty() && old.front().base_offset == meta.base_offset)
+    if (!old.empty() && old.front().base_offset == meta.base_offset &&
+        !versions.core.space.has_tail_at(meta.base_offset))
       versions.core.space.take_file(old.front(), meta.name());
   };
   VARVE_TRY_ASSIGN(const bool named, take_name(*core.storage, compact_name({meta.base_offset}),
