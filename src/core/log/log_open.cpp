@@ -399,6 +399,7 @@ Result<void> Log::Impl::close_writer() {
   features.close(detail::CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
+  if (closed) editor->reclaimer.remove_dropped();  // the background may have just dropped some
   // Closing drops an empty last segment, which tells salvage where the one before it ends.
   if (closed) (void)editor->reclaimer.erase_tails(core->marks.end.load());
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
