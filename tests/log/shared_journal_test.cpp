@@ -608,6 +608,24 @@ TEST_CASE("journal: replay does not hide that a replica's segment was truncated"
   CHECK(fs::file_size(segment) == size);
 }
 
+TEST_CASE("journal: replay leaves out a dropped segment whose file is left", "[journal]") {
+  Machine machine;
+  Options options = small_log();
+  options.reuse_segments = true;
+  Log& log = machine.join("a", options);
+  for (const std::string& value : Values{"removed", std::string(6000, 'x'), "journaled"})
+    REQUIRE(append_text(log, value, {}));
+  for (const Offset end : {Offset{4}, Offset{3}}) REQUIRE(log.truncate_suffix(end));
+  REQUIRE(append_text(log, "new", {}));
+  const std::string first = detail::segment_name({0});
+  machine.disk("a")->inject(
+      {.ops = {StorageOp::remove, StorageOp::rename}, .name = first, .times = 100});
+  REQUIRE(log.truncate_prefix({3}));
+  machine.cut_power(1);
+  REQUIRE(fs::exists(machine.path("a") / first));
+  CHECK(journaled(machine.open("a").value()) == Values{"new"});
+}
+
 TEST_CASE("journal: bad options and the directory of a log are refused", "[journal]") {
   const auto storage = make_memory_storage();
   for (const JournalOptions& bad :

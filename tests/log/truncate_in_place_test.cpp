@@ -170,8 +170,9 @@ TEST_CASE("truncate_suffix: an end between frames holds without the manifest", "
 TEST_CASE("truncate_suffix: the segment after a tail is replaced in one step", "[log][truncate]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage, {.background = Background::manual, .reuse_segments = true});
-  for (const char* value : {"kept", "removed"}) REQUIRE(append_text(log, value, {Ack::disk}));
-  REQUIRE(log.truncate_suffix({1}));
+  for (const char* value : {"kept", "kept", "removed"})
+    REQUIRE(append_text(log, value, {Ack::disk}));
+  REQUIRE(log.truncate_suffix({2}));
   const std::array<Record, 2> batch{{{.value = bytes("new")}, {.value = bytes("cut")}}};
   REQUIRE(log.append(batch));
   int kills = 0;
@@ -179,9 +180,9 @@ TEST_CASE("truncate_suffix: the segment after a tail is replaced in one step", "
     if (op != StorageOp::rename) return;
     ++kills;
     const auto values = salvaged_values(*storage->copy_after_kill(make_memory_storage()).value());
-    CHECK(values.at(1) == "new");
+    CHECK(values.at(2) == "new");
   });
-  REQUIRE(log.truncate_suffix({2}));
+  REQUIRE(log.truncate_suffix({3}));
   storage->on_call({});
   CHECK(kills != 0);
 }

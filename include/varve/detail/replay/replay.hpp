@@ -168,6 +168,9 @@ class JournaledFrames {
   Result<void> add(const JournalRecord& record) {
     const SegmentMeta* const listed = manifest_.segment_up_to(record.base_offset);
     if (listed != nullptr && listed->id == record.segment_id && listed->sealed) return {};
+    // Its file may be left, and shorter than these frames after a suffix truncation.
+    if (std::ranges::count(manifest_.dropped, record.segment_id, &DroppedSegment::id) != 0)
+      return {};
     std::vector<Run>& runs = segments_[{record.base_offset, record.segment_id}];
     if (runs.empty() || runs.back().end() != record.position) runs.push_back({record.position});
     runs.back().data.insert(runs.back().data.end(), record.data.begin(), record.data.end());
