@@ -54,6 +54,14 @@ TEST_CASE("cli: a refusal at the partition limit has only its own remedy", "[cli
              Contains("raise topics.node_partitions_max") && !Contains("id_limit"));
 }
 
+TEST_CASE("cli: consume prints more records than its queue holds", "[cli][client]") {
+  const Served broker;
+  std::string lines;
+  for (int i = 0; i < 150'000; ++i) lines += std::to_string(i) + '\n';
+  broker.out({"produce", "many"}, lines);
+  CHECK((broker.out({"consume", "many"}) == lines));
+}
+
 TEST_CASE("cli: records pass through a topic unchanged", "[cli][client]") {
   const Served broker;
   const json records = json::parse(R"([

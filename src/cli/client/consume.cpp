@@ -31,6 +31,9 @@ constexpr std::chrono::milliseconds topic_check_interval{100};
 // librdkafka's work for each topic grows with the number of topics that its client has ever used. A
 // read that ends by itself takes a new client after this many.
 constexpr std::size_t topics_per_client_max = 256;
+// librdkafka stops fetching when its queue reaches either of these, which are its defaults.
+constexpr std::size_t full_queue_messages = 100'000;
+constexpr std::size_t full_queue_bytes = 65'536'000;
 
 // The result borrows from `message` and `headers`.
 Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers) {
@@ -85,6 +88,7 @@ class TopicReader {
   Result<void> subscribe();
   Result<void> read_all(const Connection& connection);
   Result<void> read_until_change(const StopSignals& stop);
+  void resume_fetching();
   void check_topics();
   Result<void> reopen(const Connection& connection);
   Result<void> handle(const rd_kafka_message_t& message);
@@ -474,6 +478,13 @@ Result<void> TopicReader::read_all(const Connection& connection) {
   return {};
 }
 
+// After a full queue, librdkafka looks for room only once a second, or when it has a request to send.
+void TopicReader::resume_fetching() {
+  PartitionOffsets unread;
+  for (const auto& entry : active_) unread[entry.first] = RD_KAFKA_OFFSET_END;
+  rd_kafka_offsets_for_times(client_->handle(), to_kafka(unread).get(), 1000);
+}
+
 Result<void> TopicReader::read_until_change(const StopSignals& stop) {
   last_event_ = ConsumeClock::now();
   next_refresh_ = last_event_ + std::chrono::seconds(1);
@@ -481,6 +492,8 @@ Result<void> TopicReader::read_until_change(const StopSignals& stop) {
     return KafkaMessage(in_group() ? rd_kafka_consumer_poll(client_->handle(), timeout_ms)
                                    : rd_kafka_consume_queue(queue_.get(), timeout_ms));
   };
+  std::size_t messages = 0;  // since the queue was empty
+  std::size_t message_bytes = 0;
   for (std::uint64_t turn = 1; !finished() && !must_reopen_ && !stop.requested(); ++turn) {
     KafkaMessage message = poll(0);
     const bool idle = !message;
@@ -488,10 +501,14 @@ Result<void> TopicReader::read_until_change(const StopSignals& stop) {
       // Time spent waiting for a slow reader of the output does not count against the broker.
       const ConsumeClock::time_point before = ConsumeClock::now();
       output_.flush();
+      if (messages >= full_queue_messages || message_bytes >= full_queue_bytes) resume_fetching();
+      messages = message_bytes = 0;
       last_event_ += ConsumeClock::now() - before;
     }
     if (idle && !finished()) message = poll(100);
     if (message) {
+      ++messages;
+      message_bytes += message->len + message->key_len;
       VARVE_CLI_TRY(handle(*message));
       last_event_ = ConsumeClock::now();
     }
