@@ -344,6 +344,17 @@ TEST_CASE("reuse: kept files count in the size limit", "[log][reuse]") {
   }
 }
 
+TEST_CASE("reuse: a power loss brings no free file back to a closed log", "[log][reuse]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage, reusing());
+  while (log.segments().size() < 3) append_until_roll(log);
+  drop_first(log);
+  REQUIRE_FALSE(free_names(*storage).empty());
+  REQUIRE(log.close());
+  REQUIRE(storage->cut_power({.keep = 0}));
+  CHECK(free_names(*storage).empty());
+}
+
 TEST_CASE("reuse: a replica's truncation blanks only its own entries", "[log][reuse]") {
   const auto storage = make_memory_storage();
   const LoneReplica replica;

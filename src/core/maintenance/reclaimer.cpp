@@ -93,6 +93,8 @@ Result<void> Reclaimer::erase_all() {
 void Reclaimer::close() {
   appender_.discard_spare();
   space_.retire();
+  // After a power loss, no writer may come to delete them again.
+  if (space_.has_taken_files() && !core_.failure.happened()) (void)versions_.sync_names();
   if (!core_.failure.happened()) (void)erase_tails();  // otherwise the next opening finds them
   const std::lock_guard lock(freeing_);
   is_closed_ = true;

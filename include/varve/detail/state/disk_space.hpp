@@ -126,6 +126,8 @@ class DiskSpace {
 
   // The last step of closing. The reserve may then belong to another writer.
   void retire();
+  // Whether take_file() has renamed any file. Deleting those takes no sync.
+  bool has_taken_files() const noexcept { return has_taken_files_; }
 
  private:
   // Retention passes several segments of a fast writer at once.
@@ -185,6 +187,7 @@ class DiskSpace {
   std::int64_t last_begun_ms_ = no_time;
   std::atomic<std::int64_t> earlier_begun_ms_{no_time};
   std::atomic<bool> erases_heads_{false};
+  std::atomic<bool> has_taken_files_{false};
   std::atomic<bool> has_tails_{false};          // or has had
   std::atomic<std::uint64_t> erased_start_{0};  // the records below it are erased
   std::atomic<std::int64_t> head_since_ms_{no_time};
@@ -251,6 +254,7 @@ inline bool DiskSpace::take_file(const DroppedSegment& segment, const std::strin
   files_.reserve(files_.size() + 1);
   if (!storage_.rename(name, free)) return false;
   files_.push_back(file);
+  has_taken_files_ = true;
   // This changes nothing, but tells whether the storage can find other users of a file.
   if (!shrink_if_exclusive(storage_, free, status->size).has_value() && remove(file))
     files_.pop_back();
