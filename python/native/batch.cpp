@@ -13,7 +13,7 @@ namespace {
 // What the conversion needs from _records.py. The objects are never freed.
 struct RecordClass {
   PyTypeObject* type = nullptr;
-  PyObject* header_pairs = nullptr;  // turns any headers into a tuple of their pairs
+  PyObject* header_pairs = nullptr;  // turns any headers into an iterable of their pairs
   PyObject* value = nullptr;         // the names of the fields
   PyObject* key = nullptr;
   PyObject* headers = nullptr;
@@ -37,7 +37,23 @@ bool is_record(PyObject* item) {
          (PyObject_TypeCheck(item, record_class.type) != 0 || is_stored_record(item));
 }
 
-Ref make_batch(PyObject* tuple) { return box<RecordBatch>(tuple); }
+// Finishes with each item before it asks for the next, because a generator may reuse a buffer.
+template <class Each>
+void for_each_item(PyObject* iterable, const Each& each) {
+  const Ref iterator = call(PyObject_GetIter, iterable);
+  for (;;) {
+    ExitTrap trap;
+    PyObject* const item = PyIter_Next(iterator.get());
+    trap.lift();
+    if (item == nullptr) break;
+    each(Ref(item));
+  }
+  if (PyErr_Occurred() != nullptr) throw Raised();
+}
+
+Ref make_batch(PyObject* items) { return box<RecordBatch>(items); }
+
+std::size_t size_of_batch(const RecordBatch& batch) { return batch.records().size(); }
 
 }  // namespace
 
@@ -51,7 +67,8 @@ Record RecordParts::convert(PyObject* value, PyObject* key, PyObject* headers,
   return record;
 }
 
-Record RecordParts::convert(PyObject* item) {
+Record RecordParts::convert(Ref owned) {
+  PyObject* const item = loans_.keep(std::move(owned));
   if (!is_record(item)) return {.value = loans_.optional_bytes_of(item)};
   const auto field = [&](PyObject* name) { return call(PyObject_GetAttr, item, name); };
   // Another thread may assign to the fields.
@@ -73,15 +90,15 @@ void RecordParts::add_headers(PyObject* headers) {
   }
   const Ref pairs =
       PyList_CheckExact(headers) || PyTuple_CheckExact(headers)
-          ? call(PySequence_Tuple, headers)
+          ? Ref::share(headers)
           : call(PyObject_CallFunctionObjArgs, record_class.header_pairs, headers, nullptr);
-  for (Py_ssize_t i = 0, count = PyTuple_Size(pairs.get()); i < count; ++i) {
-    const Ref pair = call(PySequence_Tuple, PyTuple_GetItem(pairs.get(), i));
+  for_each_item(pairs.get(), [this](const Ref& item) {
+    const Ref pair = call(PySequence_Tuple, item.get());
     if (PyTuple_Size(pair.get()) != 2)
       refuse(PyExc_ValueError, "a header must be a name and a value, not %R", pair.get());
     add_header(Ref::share(PyTuple_GetItem(pair.get(), 0)),
                Ref::share(PyTuple_GetItem(pair.get(), 1)));
-  }
+  });
 }
 
 void RecordParts::add_header(Ref name, Ref value) {
@@ -90,11 +107,9 @@ void RecordParts::add_header(Ref name, Ref value) {
   headers_.push_back({text(name_bytes.value_or(Bytes())), value_bytes});
 }
 
-RecordBatch::RecordBatch(PyObject* tuple) : tuple_(call(PySequence_Tuple, tuple)) {
-  const Py_ssize_t count = PyTuple_Size(tuple_.get());
-  records_.reserve(static_cast<std::size_t>(count));
-  for (Py_ssize_t i = 0; i < count; ++i)
-    records_.push_back(parts_.convert(PyTuple_GetItem(tuple_.get(), i)));
+RecordBatch::RecordBatch(PyObject* items) {
+  if (PyList_CheckExact(items)) records_.reserve(static_cast<std::size_t>(PyList_Size(items)));
+  for_each_item(items, [this](Ref item) { records_.push_back(parts_.convert(std::move(item))); });
   std::span<const Header> rest = parts_.headers();
   if (rest.empty()) return;
   for (Record& record : records_) {
@@ -107,6 +122,7 @@ void add_batches(PyObject* module) {
   add_box<RecordBatch>(module, "varve._native.Batch");
   add_function<set_record_class>(module, "set_record_class");
   add_function<make_batch>(module, "batch");
+  add_function<size_of_batch>(module, "batch_size");
 }
 
 }  // namespace varve::inline v0::python

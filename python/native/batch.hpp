@@ -17,7 +17,7 @@ class RecordParts {
   Record convert(PyObject* value, PyObject* key, PyObject* headers, PyObject* timestamp_ms);
 
   // Of a varve.Record, a varve.StoredRecord or a value.
-  Record convert(PyObject* item);
+  Record convert(Ref owned);
 
   // Those of all records, in order.
   std::span<const Header> headers() const noexcept { return headers_; }
@@ -30,15 +30,14 @@ class RecordParts {
   std::vector<Header> headers_;
 };
 
-// The records of a tuple. Any thread may use them without the GIL.
+// The records of an iterable. Any thread may use them without the GIL.
 class RecordBatch {
  public:
-  explicit RecordBatch(PyObject* tuple);
+  explicit RecordBatch(PyObject* items);
 
   std::span<const Record> records() const noexcept { return records_; }
 
  private:
-  Ref tuple_;
   RecordParts parts_;
   std::vector<Record> records_;
 };

@@ -13,7 +13,7 @@ from ._compaction import Compaction, CompactionReport
 from ._errors import Code, Error
 from ._journal import Journal
 from ._reader import Reader
-from ._records import Batch, Checkpoint, Headers, Pin, Record, StoredRecord, to_items
+from ._records import Batch, Checkpoint, Headers, Pin, Record, StoredRecord, to_batch
 
 Ack = Literal["disk", "os"]
 
@@ -133,8 +133,8 @@ class Log:
         - Code.BATCH_TOO_LARGE, Code.READ_ONLY, Code.CLOSED, or another OSError.
         - TypeError, also for a mapping, or ValueError.
         """
-        return _native.append_batch(self._log, _native.batch(to_items(records)), ack, expected_end,
-                                    expected_epoch, timeout)
+        return _native.append_batch(self._log, to_batch(records), ack, expected_end, expected_epoch,
+                                    timeout)
 
     async def append_async(self, value: Data | None, *, key: Data | None = None,
                            headers: Headers = (), timestamp_ms: int | None = None,
@@ -159,11 +159,10 @@ class Log:
         Raises the errors of append_batch. After Code.FAILED the outcome is unknown: the batch may
         be in the log, so a retry can store it twice.
         """
-        items = to_items(records)
-        batch = _native.batch(items)
+        batch = to_batch(records)
         start = partial(_native.start_append, self._log, batch, ack, expected_end, expected_epoch)
         first = await _loop.completions().submit(self._log, start, timeout)
-        return range(first, first + len(items))
+        return range(first, first + _native.batch_size(batch))
 
     def sync(self) -> None:
         """Makes every earlier append durable.

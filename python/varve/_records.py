@@ -66,18 +66,18 @@ class Pin:
 Batch = Iterable[Union[Record, StoredRecord, Data]]
 
 
-def to_items(records: Batch) -> tuple[Record | StoredRecord | Data, ...]:
+def to_batch(records: Batch) -> _native.Batch:
     if type(records) is not list:  # which needs no check, and is the usual batch
         if isinstance(records, (str, bytes, bytearray, memoryview)):
             raise TypeError("append_batch takes a list of records; use append for one value")
         if isinstance(records, Mapping):
             raise TypeError("a batch cannot be a mapping, whose values would be dropped; pass "
                             "[varve.Record(value, key) for key, value in mapping.items()]")
-    return tuple(records)
+    return _native.batch(records)
 
 
-def _header_pairs(headers: Headers) -> tuple[Any, ...]:
-    return tuple(headers.items() if isinstance(headers, Mapping) else headers or ())
+def _header_pairs(headers: Headers) -> Iterable[Any]:
+    return headers.items() if isinstance(headers, Mapping) else headers or ()
 
 
 _native.set_record_class(Record, _header_pairs)

@@ -4,6 +4,7 @@ VARVE_TEST_MODULES names the optional modules that its library has.
 """
 
 import ast
+import asyncio
 import dataclasses
 import gc
 import inspect
@@ -318,6 +319,24 @@ class Package(Case):
             gc.collect()
             counts.append(sys.getallocatedblocks())
         self.assertLess(counts[1] - counts[0], 150)
+
+    def test_a_generator_may_reuse_what_it_has_yielded(self):
+        def chunks():
+            buffer = bytearray(1)
+            for buffer[0] in b"ab":
+                yield buffer
+
+        def records():
+            record = varve.Record(None)
+            for record.value in b"c", b"d":
+                record.headers = (("h", chunk) for chunk in chunks())
+                yield record
+
+        log = self.open()
+        self.assertEqual(log.append_batch(chunks()), range(2))
+        self.assertEqual(asyncio.run(log.append_batch_async(records())), range(2, 4))
+        self.assertEqual(values(log), [b"a", b"b", b"c", b"d"])
+        self.assertEqual(log.read_one(3).headers, [("h", b"a"), ("h", b"b")])
 
     def test_a_mapping_is_refused_as_a_batch(self):
         log = self.open()
