@@ -109,7 +109,8 @@ def try_overlay(mutant, overlays):
 
 
 def command_time():
-    return COMMAND.exists() and COMMAND.stat().st_mtime
+    files = [COMMAND, *COMMAND.parent.glob("libvarve_command*.so.*")]
+    return {file: file.stat().st_mtime for file in files if file.exists()}
 
 
 def try_rebuild(mutant):

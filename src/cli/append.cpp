@@ -197,7 +197,8 @@ void Appender::print_offsets() {
       *end++ = static_cast<char>('0' + offset % 10);
       *end++ = '\n';
     } while (++offset % 10 != 0 && offset < unacknowledged_.end.value);
-    if (offset<unacknowledged_.end.value&& & lines.back() - end> 10 * std::ssize(tens)) continue;
+    const bool has_room = &lines.back() - end > 10 * std::ssize(tens);
+    if (has_room && offset < unacknowledged_.end.value) continue;
     output_.raw({lines.data(), end});
     end = lines.data();
   }

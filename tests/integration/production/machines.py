@@ -40,6 +40,9 @@ class Machines:
         shell(f"mount -t tmpfs -o mode=755 machines {folder}")
         shutil.copytree(HERE / "bin", folder / "bin")
         shutil.copy(os.environ["VARVE"], folder / "bin/varve")
+        # The service's user may be unable to reach the build.
+        for library in Path(os.environ["VARVE"]).parent.glob("libvarve_command*.so.*"):
+            shutil.copy(library, folder / "bin")
         self.environment = {"PATH": f"{folder}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
                             "MACHINES": str(folder)}
         (folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(
