@@ -1,4 +1,5 @@
 // Appends that a producer makes on its caller's thread.
+#include <csignal>
 #include <future>
 #include <thread>
 
@@ -111,6 +112,53 @@ TEST_CASE("own appends: a failed sync is an error, and takes the partition offli
   CHECK(events->count("partition_offline") == 1);
   rig.cut_power();
   CHECK(rig.read() == Strings{"first"});
+}
+
+TEST_CASE("own appends: a logger that calls exit() does not wait for its own thread") {
+  struct Errors final : Logger {
+    void log(const LogEvent& event) override {
+      if (event.level != LogLevel::error) return;
+      ++(detail::thread_role() == detail::ThreadRole::application ? would_wait : would_not);
+    }
+    std::atomic<int> would_wait{0};
+    std::atomic<int> would_not{0};
+  };
+  const bool is_marker = GENERATE(false, true);
+  const auto errors = std::make_shared<Errors>();
+  Rig rig([&](BrokerOptions& options) {
+    options.logger = errors;
+    options.journal_bytes = 0;
+    options.flush_delay = 1h;
+  });
+  Producer plain = opened_producer(rig, Ack::disk);
+  Producer producer = rig.broker->producer({.transactional_id = "id"}).value();
+  Transaction transaction = producer.begin().value();
+  append_text(producer, "a").value();
+  rig.volume->folder("t-0")->inject({.ops = {StorageOp::sync}, .times = 1000});
+  if (is_marker)
+    CHECK(code_of(transaction.commit()) == Errc::none);
+  else
+    CHECK(code_of(append_text(plain, "b")) == Errc::storage_error);
+  CHECK(errors->would_not > 0);
+  CHECK(errors->would_wait == 0);
+}
+
+TEST_CASE("own appends: a thread that blocks SIGBUS leaves the log to a worker") {
+  Rig rig([](BrokerOptions& options) { options.journal_bytes = 0; });
+  Producer producer = opened_producer(rig, Ack::disk);
+  static thread_local bool is_caller = false;
+  std::atomic<int> own_calls{0};
+  rig.volume->folder("t-0")->on_call(
+      [&](StorageOp, std::string_view) { own_calls += is_caller ? 1 : 0; });
+  const auto append = [&] {
+    sigset_t all;
+    sigfillset(&all);
+    is_caller = true;
+    return pthread_sigmask(SIG_BLOCK, &all, nullptr) == 0 && append_text(producer, "a").has_value();
+  };
+  CHECK(std::async(std::launch::async, append).get());
+  rig.volume->folder("t-0")->on_call({});
+  CHECK(own_calls == 0);
 }
 
 TEST_CASE("own appends: they fail on a full disk, and go on afterwards") {

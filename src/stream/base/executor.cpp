@@ -5,6 +5,7 @@
 #include "stream/base/idle_turn.hpp"
 #include "stream/base/task_group.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -186,6 +187,8 @@ struct Strand::Queue {
     }
     if (std::exchange(scheduled, true)) return false;
     lock.unlock();
+    // Closing waits for this turn, so a handle that the logger destroys must end in the background.
+    const detail::ThreadRoleScope role(detail::ThreadRole::service);
     (void)detail::guarded(task);
     lock.lock();
     return scheduled = rest || !tasks.empty();

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <csignal>
 #include <utility>
 
 #include "stream/base/context.hpp"
@@ -78,9 +79,13 @@ Error Producer::Impl::append_error(const Status& status) const {
   return error_of(is_replaced ? Errc::producer_fenced : status.code, status.message);
 }
 
-// Others depend on a socket thread or a thread of the broker, so those never write a log here.
+// Others depend on a socket thread or a thread of the broker, so those never write a log here. Nor
+// does one that blocks SIGBUS, because a fault in the log's mapping would then end the process.
 bool Producer::Impl::may_work_here() const {
-  return embedded_ != nullptr && detail::thread_role() == detail::ThreadRole::application;
+  if (embedded_ == nullptr || detail::thread_role() != detail::ThreadRole::application)
+    return false;
+  sigset_t blocked;
+  return ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked) == 0 && sigismember(&blocked, SIGBUS) == 0;
 }
 
 Result<void> Producer::Impl::init() {

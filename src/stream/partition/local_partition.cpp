@@ -8,6 +8,7 @@
 #include "stream/partition/partition_space.hpp"
 #include "stream/partition/transaction_checks.hpp"
 #include "stream/partition/write_cache.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -114,10 +115,12 @@ void LocalPartition::finish(OwnAppend& own) {
   context().outcomes->end(*own.attempt, status.code, status.message, Outcomes::Role::owner);
 }
 
-// The log lets it share a sync with other threads and with the Flusher.
+// Log::sync would also cover later appends, so threads would take turns instead of sharing a sync.
 Status LocalPartition::sync_own(const OwnAppend& append) {
   const std::shared_ptr<PartitionLog>& log = append.log;
-  const auto synced = log->core().sync();
+  // The logger may call exit() or destroy the Producer, whose lock a commit holds here.
+  const detail::ThreadRoleScope role(detail::ThreadRole::service);
+  const auto synced = log->core().wait(as_offset(append.end - 1), Ack::disk, Millis::max());
   if (synced) {
     ++context().counters.flushes;
     state().publish(*log);
