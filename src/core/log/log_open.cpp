@@ -399,7 +399,9 @@ Result<void> Log::Impl::close_writer() {
   features.close(detail::CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
-  if (closed) editor->reclaimer.remove_dropped();  // the background may have just dropped some
+  // The background may have just dropped segments. Closing does not wait for a backlog of them.
+  if (closed && core->space.deletable().size() <= detail::removals_max)
+    editor->reclaimer.remove_dropped();
   // Closing drops an empty last segment, which tells salvage where the one before it ends.
   if (closed) (void)editor->reclaimer.erase_tails(core->marks.end.load());
   auto retired = editor->sealer.retire(closed.has_value(), editor->pins);
