@@ -24,7 +24,8 @@ def git(folder: Path, *arguments: str | Path) -> str:
 
 
 def load(path: Path, default: dict[str, Any]) -> dict[str, Any]:
-    return json.loads(path.read_text()) if path.exists() else default
+    content: dict[str, Any] = json.loads(path.read_text()) if path.exists() else default
+    return content
 
 
 def save(path: Path, content: dict[str, Any]) -> None:

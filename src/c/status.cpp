@@ -5,6 +5,7 @@
 #include <climits>
 #include <cstdio>
 #include <exception>
+#include <memory>
 #include <new>
 #include <optional>
 #include <string>
@@ -76,7 +77,7 @@ const varve_error* take_last_error(int status) noexcept {
   last_facts.status = VARVE_OK;
   const varve_error* taken = &uncopied_error;
   shielded([&]() -> int {
-    taken = new OwnedError(last_error, last_facts);
+    taken = std::make_unique<OwnedError>(last_error, last_facts).release();
     return VARVE_OK;
   });
   return taken;
