@@ -54,7 +54,7 @@ class ReaderJournal {
     lower_to(log.end_offset());
     if (found < log.start_offset().value) {
       if (*stored_.begin() >= overrun_below_) return text + " is below the log's start";
-    } else if (!shown_.contains(found)) {
+    } else if (!(is_overrun(log) ? stored_ : shown_).contains(found)) {
       return text + " is neither the acknowledged nor a requested one";
     }
     shown_ = {found};
@@ -65,6 +65,11 @@ class ReaderJournal {
  private:
   using Positions = std::set<std::uint64_t>;
   static constexpr std::uint64_t absent = ~std::uint64_t{0};
+
+  // An interrupted commit leaves two positions, and the other counts once the start has passed one.
+  bool is_overrun(const Log& log) const {
+    return *shown_.rbegin() < std::min(overrun_below_, log.start_offset().value);
+  }
 
   // A call that is running or has failed may or may not have reached the disk.
   void allow(Offset offset) {
