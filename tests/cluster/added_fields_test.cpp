@@ -9,7 +9,7 @@ namespace varve::cluster {
 namespace {
 
 // A nested struct and its message, as the release of that level has them.
-template <int level>
+template <int Level>
 struct GrownItem {
   std::int32_t node = 0;
   std::string rack = "none";
@@ -17,39 +17,39 @@ struct GrownItem {
 
   void fields(auto& io) {
     io(node);
-    if (level >= 6) io.since(6, rack);
-    if (level >= 7) io.since(7, bytes);
+    if (Level >= 6) io.since(6, rack);
+    if (Level >= 7) io.since(7, bytes);
   }
 };
 
-template <int level>
+template <int Level>
 struct GrownMessage {
-  std::vector<GrownItem<level>> items{};
+  std::vector<GrownItem<Level>> items{};
   std::string last{};
   bool is_urgent = false;
-  GrownItem<level> sixth{};  // added fields that have added fields
-  GrownItem<level> seventh{};
+  GrownItem<Level> sixth{};  // added fields that have added fields
+  GrownItem<Level> seventh{};
 
   void fields(auto& io) {
-    if (level >= 6) io.since(6, is_urgent, sixth);
-    if (level >= 7) io.since(7, seventh);
+    if (Level >= 6) io.since(6, is_urgent, sixth);
+    if (Level >= 7) io.since(7, seventh);
     io(items, last);
   }
 };
 
-template <int level>
+template <int Level>
 stream::Buffer sent_at() {
   encoding::Encoder out;
-  out(GrownMessage<level>{{{1, "a", 10}, {2, "b", 20}}, "end", true, {6, "f", 60}, {7, "g", 70}});
+  out(GrownMessage<Level>{{{1, "a", 10}, {2, "b", 20}}, "end", true, {6, "f", 60}, {7, "g", 70}});
   return out.take();
 }
 
-template <int sender, int receiver>
+template <int Sender, int Receiver>
 void check_exchange() {
-  CAPTURE(sender, receiver);
-  constexpr int common = std::min(sender, receiver);
-  const stream::Buffer sent = sent_at<sender>();
-  GrownMessage<receiver> got;
+  CAPTURE(Sender, Receiver);
+  constexpr int common = std::min(Sender, Receiver);
+  const stream::Buffer sent = sent_at<Sender>();
+  GrownMessage<Receiver> got;
   REQUIRE(encoding::Decoder(sent).rest(got));
   REQUIRE(got.items.size() == 2);
   CHECK((got.items[1].node == 2 && got.last == "end"));
