@@ -137,7 +137,8 @@ class RemovedRecords {
     if (empty()) return {};
     for (const auto& [name, content] : copy_files(storage))
       for (const auto& [mark, label] : labels_)
-        if (text(content).find(mark) != std::string_view::npos) return name + " has " + label;
+        if (text(content).find(mark) != std::string_view::npos)
+          return std::string(name).append(" has ").append(label);
     return {};
   }
 
