@@ -47,7 +47,8 @@ void check_record(cli::JsonParser& parser, std::string_view input, DataFormat fo
     must(nlohmann::json::parse(record->value.value_or("null")) == tree.at("value"),
          "the stored document is the one that was sent");
   if (format == DataFormat::text && record->value)
-    must(*record->value == tree.at("value"), "the stored text is the one that was sent");
+    must(*record->value == tree.at("value").get<std::string>(),
+         "the stored text is the one that was sent");
   std::vector<Header> headers;
   std::string written = R"({"offset":0,)";
   json_form::write_fields(written, record->view(headers));

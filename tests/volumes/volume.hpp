@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include <cstdint>
-#include <cstdlib>
+#include <cstdio>
 #include <filesystem>
 #include <string>
 
@@ -101,7 +101,8 @@ class Volume {
     const std::string command = "cd '" + directory_.path().string() +
                                 "' && PATH=$PATH:/sbin && mkdir mount && truncate -s " + size +
                                 " image && " + mkfs + " image && mount -o loop image mount";
-    return std::system(command.c_str()) == 0;
+    std::FILE* const shell = ::popen(command.c_str(), "w");
+    return shell != nullptr && ::pclose(shell) == 0;
   }
 
   const TempDir directory_;

@@ -140,7 +140,7 @@ class VARVE_EXPORT Cluster {
   struct Options {
     std::string cluster = "varve";
     std::optional<Tls> tls{};
-    bool insecure = false;  // plain text, also off loopback
+    bool insecure = false;                    // plain text, also off loopback
     std::chrono::milliseconds timeout{5000};  // for each node that a call contacts
   };
 
