@@ -265,6 +265,7 @@ void run_space_seed(std::uint64_t seed, Coverage& seen) {
 TEST_CASE("model: disk space is accounted for and can always be freed", "[model]") {
   Coverage seen;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) run_space_seed(seed, seen);
+  run_space_seed(271280532832759, seen);  // the log grows beside free files, without a tick
   CHECK(seen.full_logs > 0);
   CHECK(seen.full_disks > 0);
   CHECK(seen.trims_without_space > 0);

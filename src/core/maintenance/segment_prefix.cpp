@@ -307,7 +307,10 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
   // A large file that keeps little is dropped instead, so that it is freed in steps. And without a
   // manifest, salvage would replay a journal's removed frames into a file with the same id.
   const bool is_journaled = core.current.facts()->journal.lease != 0;
-  if (auto exact = !is_journaled && (known != nullptr || !may_shorten)
+  // The next segment must name the new end, and is begun only after the commit.
+  constexpr std::uint64_t next_bytes = 64U << 10U;
+  const bool has_room = core.storage->available_bytes().value_or(next_bytes) >= next_bytes;
+  if (auto exact = !is_journaled && has_room && (known != nullptr || !may_shorten)
                        ? shorten_exactly(from, known, end_offset, core.options)
                        : std::nullopt) {
     prefix = {.shortened = std::move(exact), .has_new_file = !may_shorten};

@@ -42,6 +42,7 @@ class SegmentAllocator {
   Result<std::shared_ptr<SegmentWriter>> take(Offset base, std::uint64_t body_bytes = 0) {
     const std::lock_guard lock(mutex_);
     VARVE_TRY(prepare_locked(body_bytes));
+    core_.space.make_way();
     std::string name = segment_name(base);
     if (auto taken = core_.storage->stat(name); taken)
       return damage_error(name,

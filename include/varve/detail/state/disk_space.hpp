@@ -43,6 +43,16 @@ class DiskSpace {
     if (facts->start_offset < erased_start_) erased_start_ = 0;
     if (!facts->dropped.empty() || has_tails_ || has_head_to_erase()) tasks_.wake(Work::free_space);
   }
+  // Before a new segment: the renamed files give way if the log's limit needs their space.
+  void make_way() {
+    if (options_.log_bytes_max == 0) return;
+    const std::lock_guard lock(mutex_);
+    if (files_.empty() || has_room(total_bytes())) return;
+    if (options_.background == Background::manual)  // the next tick may be far away
+      std::erase_if(files_, [&](const File& file) { return remove(file); });
+    else
+      tasks_.wake(Work::free_space);
+  }
   // Only a log that begins segments often has a use for old files. One thread at a time.
   void note_new_segment(std::int64_t created_ms) noexcept {
     earlier_begun_ms_ = std::exchange(last_begun_ms_, created_ms);
