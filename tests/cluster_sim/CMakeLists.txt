@@ -58,7 +58,11 @@ varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario
 foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over
                           slow-catch-up large-batch hung-follower wrong-clock clock-jump
                           idle-cache cache-setting)
-  varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario})
+  set(seeds 1)
+  if(scenario STREQUAL "large-batch") # whether an entry is resent depends on the phase of two timers
+    set(seeds 6)
+  endif()
+  varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario} --seeds ${seeds})
   if(NOT scenario MATCHES "^(dead-disk|cut-off|clock-jump|idle-cache)$") # ./dev test has one of each kind
     set_property(TEST "cluster sim: scenario ${scenario}" APPEND PROPERTY LABELS full)
   endif()

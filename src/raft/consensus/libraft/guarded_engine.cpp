@@ -73,7 +73,10 @@ void GuardedEngine::tick() {
   const bool waits = unstored || !context_.state.keeps_promises();
   if (role() == EngineRole::leader) backoff_.note_leader(term());
   if (!waits && backoff_.holds(term(), context_.host, context_.settings.election_ms)) return;
-  if (role() == EngineRole::follower && is_delayed(leader())) return;
+  if (role() == EngineRole::follower &&
+      context_.contacts.leader_silence_ms() >= context_.settings.election_ms / 2 &&
+      is_delayed(leader()))
+    return;
   if (leads()) count_delayed_followers();
   if (role() == EngineRole::leader || !waits) run_timers();
   if (role() == EngineRole::leader) knew_leader_ = true;
@@ -83,12 +86,12 @@ void GuardedEngine::tick() {
 bool GuardedEngine::is_delayed(const Member& member) const {
   const std::uint64_t silence_ms = leads() ? context_.contacts.silence_ms(member.id).value_or(0)
                                            : context_.contacts.leader_silence_ms();
-  const std::uint64_t election_ms = context_.settings.election_ms;
-  return silence_ms >= election_ms / 2 && silence_ms < timeout_stretch_max * election_ms &&
+  return silence_ms < timeout_stretch_max * context_.settings.election_ms &&
          context_.host.is_saturated(member.address);
 }
 
-// Otherwise the leader would step down for lack of a majority. The reply acknowledges nothing.
+// Otherwise the leader would step down for lack of a majority, or resend what is still on its way.
+// That includes a member that has just sent another kind of message. The reply acknowledges nothing.
 void GuardedEngine::count_delayed_followers() {
   for (const Member& member : members())
     if (leads() && is_delayed(member)) deliver(member, AppendResult{term(), 0, 0});
