@@ -30,7 +30,10 @@ TEST_CASE("head: followers free their disks without the store or fingerprints", 
   const auto of_followers = std::make_shared<HookedStore>(*site.store);
   for (const std::int32_t id : {2, 3}) site.nodes.node(id).broker_options.tier.store = of_followers;
   site.create();
-  const Strings first = site.write("first", 40);
+  // A follower lists the archive until the head has passed all that it had at its first turn.
+  Strings first = site.write("early", 40);
+  site.await_archived();
+  first = first + site.write("first", 40);
   site.await_archived();
   const auto requests = std::make_shared<std::atomic<int>>(0);
   of_followers->before([requests](auto, std::string_view key) {
