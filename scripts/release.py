@@ -65,7 +65,8 @@ def write_sources(options: argparse.Namespace, version: str, work: Path, results
     write_archive(recipes, results / f"{recipes.name}.tar.gz")
     registry = work / "registry"
     if options.registry:
-        output_of("git", "clone", "--quiet", "--", options.registry, registry)
+        # Without the branch, a server whose HEAD names another one would look like a new registry.
+        output_of("git", "clone", "--quiet", "--branch", "main", "--", options.registry, registry)
     baseline = output_of(sys.executable, ROOT / "packaging/vcpkg/add_to_registry.py",
                          recipes / "ports", registry)
     git("-C", registry, "bundle", "create", "--quiet",

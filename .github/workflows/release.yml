@@ -17,7 +17,10 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - run: |
           home=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
-          ./dev release --homepage "$home" --url "$home/releases/download/$GITHUB_REF_NAME"
+          ./dev release --homepage "$home" --url "$home/releases/download/$GITHUB_REF_NAME" \
+            ${REGISTRY:+--registry "$REGISTRY"}
+        env:
+          REGISTRY: ${{ vars.VCPKG_REGISTRY }}
       - run: VARVE_DIST=build/dist tests/integration/release/run
       - run: VARVE_SITE=build/site tests/integration/manual/run
       - uses: actions/upload-artifact@v4
