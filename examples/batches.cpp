@@ -77,7 +77,7 @@ bool one_wait(varve::Log& log) {
 // What is too large is refused as a whole, before anything is written.
 bool too_large(varve::Log& log) {
   const varve::Offset end = log.end_offset();
-  const std::string large(2 << 20, 'x');
+  const std::string large(17 << 20, 'x');
   const std::vector<varve::Record> records{{.value = varve::bytes("fits")},
                                            {.value = varve::bytes(large)}};
   const auto refused = log.append(records);

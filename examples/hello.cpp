@@ -8,7 +8,7 @@ int main(int argc, char** argv) {
   varve::Log log = varve::Log::open(argc > 1 ? argv[1] : "hello.varve").value();
 
   // The record is on disk when append returns.
-  log.append({.value = varve::bytes("hello, log")}).value();
+  log.append("hello, log").value();
 
   varve::Reader reader = log.reader(log.start_offset());
   for (const varve::RecordView& record : reader)

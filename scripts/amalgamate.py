@@ -166,7 +166,8 @@ def amalgamate(xxhash_header: Path = XXHASH) -> str:
     licence = COMMENT.match(xxhash)
     if not licence or "Redistribution" not in licence[0]:
         raise Refusal(f"{xxhash_header} does not begin with its licence; use that of xxHash 0.8")
-    headers = [path for path in sorted(PUBLIC.glob("*.hpp")) if path.name not in OPTIONAL]
+    headers = [path for path in sorted(PUBLIC.glob("*.hpp"))
+               if path.name not in (*OPTIONAL, "varve.hpp")]
     unit = Unit([XXHASH_WRAPPER])
     parts: dict[str, str] = {
         "LICENCE": f"/*\n{read(ROOT / 'LICENSE')}*/",

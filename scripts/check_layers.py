@@ -72,12 +72,12 @@ UPWARD_INCLUDES = {
     ("src/cluster/node/base/node_core.hpp", "src/cluster/node/repair/overwritten_records.hpp"),
 }
 
-# The only private headers of the broker that the command includes: stateless functions on which a
-# client and the server must agree.
+# The only private headers that the command includes: stateless functions on which a client and the
+# server, or a dry run and the real one, must agree.
 CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/base/memory_shares.hpp", "src/auth/acl_names.hpp",
                    "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp",
-                   "src/stream/topic/cleanup_policy.hpp"}
+                   "src/stream/topic/cleanup_policy.hpp", "include/varve/detail/base/dry_run.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",
@@ -86,6 +86,8 @@ PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",
 
 # The only third-party headers that installed headers include.
 ASIO_HEADER = f"{PUBLIC}/asio.hpp"
+# It declares nothing, and includes the optional headers whose macros the application has defined.
+UMBRELLA = f"{PUBLIC}/varve.hpp"
 THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": ("fmt/format.h",), ASIO_HEADER: ("asio/", "boost/asio/"),
                f"{PUBLIC}/testing/storage_contract.hpp": ("catch2/",)}
 
@@ -185,7 +187,7 @@ def may_include(path: str, target: str) -> bool:
     if own is None or other is None:
         return False
     if target == ASIO_HEADER:  # it binds to the application's Asio, which no library may do
-        return own == "examples"
+        return own == "examples" or path == UMBRELLA
     if is_public(path) and not is_public(target):
         return target in PUBLIC_MAY_INCLUDE
     if path.startswith(PUBLIC) and not target.startswith(PUBLIC):  # it would not be installed
@@ -219,7 +221,7 @@ def check_file(path: str, errors: list[str]) -> list[str]:
     if layer_of(path) is None:
         errors.append(f"{path}: is in no layer; move it, or add its folder to check_layers.py")
         return []
-    if installed and not re.search(r"^#pragma once$", text, re.MULTILINE):
+    if installed and path != UMBRELLA and not re.search(r"^#pragma once$", text, re.MULTILINE):
         errors.append(f"{path}: has no #pragma once")
     if installed and re.search(r"^namespace \{", text, re.MULTILINE):
         errors.append(f"{path}: an installed header has an anonymous namespace")

@@ -63,14 +63,18 @@ class VARVE_EXPORT Batch {
   ~Batch();
 
   // Adds a record without a key, one with a key, or a tombstone for a key.
-  Batch& add(std::string_view value) { return add(Record{.value = bytes(value)}); }
-  Batch& add(std::string_view key, std::string_view value) {
+  Batch& add(std::string_view value) VARVE_LIFETIMEBOUND {
+    return add(Record{.value = bytes(value)});
+  }
+  Batch& add(std::string_view key, std::string_view value) VARVE_LIFETIMEBOUND {
     return add(Record{.key = bytes(key), .value = bytes(value)});
   }
-  Batch& add_tombstone(std::string_view key) { return add(Record{.key = bytes(key)}); }
+  Batch& add_tombstone(std::string_view key) VARVE_LIFETIMEBOUND {
+    return add(Record{.key = bytes(key)});
+  }
 
   // Adds a copy of `record` and of everything that it points to.
-  Batch& add(const Record& record);
+  Batch& add(const Record& record) VARVE_LIFETIMEBOUND;
   void push_back(const Record& record) { add(record); }
 
   // Adds the key, value, headers and timestamp of a record that was read. This is a template so
@@ -83,12 +87,12 @@ class VARVE_EXPORT Batch {
 
   // Add a header to, or set the timestamp of, the record that was added last. On an empty batch
   // they throw varve::Exception with Errc::invalid_argument.
-  Batch& header(std::string_view name, std::optional<std::string_view> value);
-  Batch& timestamp(Timestamp time);
+  Batch& header(std::string_view name, std::optional<std::string_view> value) VARVE_LIFETIMEBOUND;
+  Batch& timestamp(Timestamp time) VARVE_LIFETIMEBOUND;
 
   void clear() noexcept;
 
-  std::span<const Record> records() const& noexcept { return records_; }
+  std::span<const Record> records() const& noexcept VARVE_LIFETIMEBOUND { return records_; }
   // A temporary moves its records into the result.
   OwningSpan<Record> records() && {
     return OwningSpan<Record>(std::make_shared<const Batch>(std::move(*this)));

@@ -11,3 +11,10 @@
 #else
 #define VARVE_EXPORT
 #endif
+
+// Marks a parameter or object that the result borrows from, so that clang warns if it dies first.
+#if defined(__clang__)
+#define VARVE_LIFETIMEBOUND [[clang::lifetimebound]]
+#else
+#define VARVE_LIFETIMEBOUND
+#endif

@@ -104,6 +104,7 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
   Result<std::unique_ptr<StorageLock>> lock() override;
   Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override;
   bool has_running_writer() const override;
+  Result<std::unique_ptr<WriterTurn>> queue_for_lock() override;
 
   struct State;  // shared with the files it opened
 

@@ -93,6 +93,7 @@ class ForwardingStorage : public StorageBackend {
   Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override {
     return inner_->lock_reader(name);
   }
+  Result<std::unique_ptr<WriterTurn>> queue_for_lock() override { return inner_->queue_for_lock(); }
 
  private:
   std::shared_ptr<StorageBackend> inner_;

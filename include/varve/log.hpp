@@ -2,12 +2,15 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "varve/batch.hpp"
@@ -34,6 +37,8 @@ namespace varve::inline v0 {
 
 namespace detail {
 struct LogAccess;
+template <class T>
+concept TextLike = std::convertible_to<const T&, std::string_view> && !std::is_null_pointer_v<T>;
 }  // namespace detail
 
 // The log. All members may be called from any thread, also while another one calls close(): they
@@ -62,11 +67,11 @@ class VARVE_EXPORT Log {
   // records, and modifies no segment except the last one of a replica. recovery() reports what it
   // did.
   //
-  // Errors: Errc::locked (somebody else writes), Errc::corrupt (files are missing, or durable
-  // records are damaged at the end of a log that was not closed: nothing was changed; open it
-  // read_only, or see salvage.hpp), Errc::not_a_log, Errc::unsupported_format,
-  // Errc::invalid_argument (options), Errc::no_space, or the system's own. Other damage does not
-  // keep a log from opening: the Reader that meets it tells, or verify().
+  // Errors: Errc::locked (another writer has the lock or waits for it, and Options::open_timeout is
+  // over), Errc::corrupt (files are missing, or durable records are damaged at the end of a log that
+  // was not closed: nothing was changed; open it read_only, or see salvage.hpp), Errc::not_a_log,
+  // Errc::unsupported_format, Errc::invalid_argument (options), Errc::no_space, or the system's own.
+  // Other damage does not keep a log from opening: the Reader that meets it tells, or verify().
   static Result<Log> open(const std::filesystem::path& directory, Options options = {});
   static Result<Log> open(std::shared_ptr<StorageBackend> storage, Options options = {});
 
@@ -94,6 +99,23 @@ class VARVE_EXPORT Log {
   // then the record may or may not be in the log. Errc::conflict, Errc::full: see AppendOptions.
   Result<Offset> append(const Record& record, AppendOptions options = {});
 
+  // The same for a record with only a value, as text or bytes, or with a key and a value as text:
+  // `log.append("paid")`. Text is whatever converts to std::string_view, except nullptr.
+  template <detail::TextLike Text>
+  Result<Offset> append(const Text& value, AppendOptions options = {}) {
+    return append(Record{.value = bytes(std::string_view(value))}, options);
+  }
+  template <std::convertible_to<Bytes> Binary>
+  Result<Offset> append(const Binary& value, AppendOptions options = {}) {
+    return append(Record{.value = Bytes(value)}, options);
+  }
+  template <detail::TextLike Key, detail::TextLike Text>
+  Result<Offset> append(const Key& key, const Text& value, AppendOptions options = {}) {
+    return append(
+        Record{.key = bytes(std::string_view(key)), .value = bytes(std::string_view(value))},
+        options);
+  }
+
   // Appends the records as one atomic batch: all of them or none, even across a crash. An empty
   // batch is refused. A batch is compressed as a whole, before the log's lock is taken, so other
   // appends do not wait for it. Errc::invalid_argument: the log was not opened with that codec, or
@@ -118,6 +140,10 @@ class VARVE_EXPORT Log {
   Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
                             SubmitHandler done);
+  template <detail::TextLike Text>
+  Result<void> append_async(const Text& value, AppendOptions options, SubmitHandler done) {
+    return append_async(Record{.value = bytes(std::string_view(value))}, options, std::move(done));
+  }
 
   // Appends already encoded batches if the log ends at `expected_end`, without waiting for a flush.
   // Each batch is atomic, and they get consecutive offsets. They are readable on return, and are
@@ -175,8 +201,8 @@ class VARVE_EXPORT Log {
   // watch(), and Errc::read_only.
   Result<Watch> watch_room(WatchHandler ready) const;
 
-  // A cursor that reads `from` first. Never fails by itself: the first read does, if `from` is out
-  // of range.
+  // A cursor that reads `from` first, or with ReadOptions::newest_first the record before it. Never
+  // fails by itself: the first read does, if `from` is out of range.
   Reader reader(Offset from, ReadOptions options = {}) const;
 
   // Named readers, which resume at the position that Reader::commit stored. Details and errors:

@@ -146,7 +146,7 @@ struct CompactOptions {
 };
 
 enum class Access : std::uint8_t {
-  read_write,  // one Log at a time, among all processes (Errc::locked)
+  read_write,  // one Log at a time, among all processes; see Options::open_timeout
   // Any number, also while a writer is running (see Options::file_mode); writes nothing, not
   // even a lock. A segment that the writer removes takes room on the disk for as long as it is open
   // here: a second or so, even if nobody uses this log any more, but for up to five, and two for
@@ -194,7 +194,7 @@ struct Options {
   // The sparse index has an entry about every this many bytes; at least 1024.
   std::uint32_t index_interval_bytes = 4096;
 
-  // The greatest encoded size of one append, with 10 bytes for the time of each record. nullopt: 1
+  // The greatest encoded size of one append, with 10 bytes for the time of each record. nullopt: 16
   // MiB, or what fits a segment if that is less.
   std::optional<std::uint32_t> batch_bytes_max{};
 
@@ -297,8 +297,9 @@ struct Options {
   // stays on when a later writer omits it.
   bool reader_pins = false;
 
-  // For a read-only log: how long Log::open waits for a writer to create the log and its directory.
-  // After that it fails as it does without waiting.
+  // How long Log::open waits: a writer for the lock, and a read-only log for a writer to create the
+  // log and its directory. After that it fails as it does without waiting. Writers get the lock in
+  // the order of their calls, among all processes. One that is paused while it waits is passed over.
   std::chrono::milliseconds open_timeout{0};
 
   // Deletes the sealed segments that all named readers (Log::open_reader) and all pins have passed,
@@ -365,6 +366,11 @@ enum class Visible : std::uint8_t {
 struct ReadOptions {
   std::optional<Offset> until{};  // stop before this offset
   Visible visible = Visible::committed;
+
+  // Reads the records below `from` in descending order, down to and including `until`, or else to
+  // the log's start. If `from` is above what is visible at the first read, it begins with the newest
+  // visible record. If records from `until` on are gone, it ends with Errc::offset_out_of_range.
+  bool newest_first = false;
 };
 
 }  // namespace varve::inline v0

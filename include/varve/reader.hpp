@@ -27,6 +27,11 @@ namespace varve::inline v0 {
 //   if (auto status = reader.status(); !status) ...   // which of the two it was
 //
 // A Reader that has caught up is not finished: begin(), next() or wait() go on when there is more.
+//
+// With ReadOptions::newest_first it moves the other way. It always reads the records below
+// next_offset(), also after seek(), and stands below damage once it has reported that. It gets no
+// new records, so wait() returns at once and watch() fails. next_batch() returns decoded records, in
+// ascending order within a batch, and at_batch_end() marks the oldest of these.
 class VARVE_EXPORT Reader {
  public:
   class Iterator;
@@ -67,7 +72,7 @@ class VARVE_EXPORT Reader {
 
   // Moves to the next record and says whether there is one; see record() and status().
   bool advance() { return cursor_->take() || go_on(); }
-  const RecordView& record() const noexcept { return cursor_->record; }
+  const RecordView& record() const noexcept VARVE_LIFETIMEBOUND { return cursor_->record; }
 
   // Whether the record or batch that was just returned is known to end an append. All records up to
   // there can then be applied together without splitting an atomic batch. It is true at the latest
@@ -99,7 +104,8 @@ class VARVE_EXPORT Reader {
   // destroyed meanwhile. `ready` gets the errors of Log::watch.
   //
   // Errors, after which `ready` is not called: that of status() unless it is Errc::corrupt,
-  // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty).
+  // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty, or
+  // the Reader has ReadOptions::newest_first).
   Result<Watch> watch(WatchHandler ready) const;
 
   // Stores next_offset() as the position of a named reader, as durably as NamedReaderOptions::ack
@@ -122,7 +128,7 @@ class VARVE_EXPORT Reader {
   // before it read them; see Options::drop_oldest. It counts offsets, so it includes compacted ones.
   std::uint64_t dropped() const noexcept;
 
-  Iterator begin();
+  Iterator begin() VARVE_LIFETIMEBOUND;
   std::default_sentinel_t end() const noexcept { return {}; }
 
  private:

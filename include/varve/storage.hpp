@@ -201,6 +201,21 @@ class StorageLock {
   virtual void mark_recovered() noexcept {}
 };
 
+// A writer's place in the queue for StorageBackend::lock. Destroying it leaves the queue. One thread
+// at a time.
+class WriterTurn {
+ public:
+  WriterTurn() = default;
+  WriterTurn(const WriterTurn&) = delete;
+  WriterTurn& operator=(const WriterTurn&) = delete;
+  virtual ~WriterTurn() = default;
+
+  // Returns whether no earlier writer is still waiting. It does not block. A waiter calls it at
+  // least every 20 ms. One that stops doing so must not hold up the others for long. Errors:
+  // ESTALE if the storage is no longer at the place where it was at the first call.
+  virtual Result<bool> has_come() = 0;
+};
+
 namespace detail {
 // The default of StorageBackend::lock_reader.
 VARVE_EXPORT Result<std::unique_ptr<StorageLock>> lock_reader_in_process(const void* storage,
@@ -285,6 +300,11 @@ class StorageBackend {
   // The free space of the whole disk, for a storage whose available_bytes() is only this log's share.
   // While there is plenty, dropped segments are reused or freed in steps instead of at once.
   virtual std::optional<std::uint64_t> unused_bytes() const noexcept { return available_bytes(); }
+
+  // Joins the end of the queue for lock(), which Log::open calls only when the turn has come. The
+  // result is destroyed before the storage. The default is null: waiting writers get the lock in no
+  // particular order.
+  virtual Result<std::unique_ptr<WriterTurn>> queue_for_lock() { return nullptr; }
 };
 
 }  // namespace varve::inline v0

@@ -1,5 +1,4 @@
-// All of varve's core.
-#pragma once
+// All of varve's core. It has no include guard, so that a later include can add the optional parts.
 
 #include "varve/batch.hpp"
 #include "varve/batch_compactor.hpp"
@@ -41,3 +40,14 @@
 #include "varve/version.hpp"
 #include "varve/watch.hpp"
 #include "varve/write_ahead.hpp"
+
+// The parts that need another library. The single header has the same macros.
+#ifdef VARVE_INCLUDE_ASIO
+#include "varve/asio.hpp"
+#endif
+#ifdef VARVE_INCLUDE_FMT
+#include "varve/fmt.hpp"
+#endif
+#ifdef VARVE_INCLUDE_STORAGE_CONTRACT
+#include "varve/testing/storage_contract.hpp"
+#endif

@@ -74,7 +74,7 @@ class HeaderText:
 
 def tidy(lines: list[str]) -> str:
     """Removes indentation, internal macros and NOLINT, and keeps continued parameters aligned."""
-    code = re.sub(r"VARVE_DETAIL_\w+::| *// NOLINT.*", "", "\n".join(lines))
+    code = re.sub(r"VARVE_DETAIL_\w+::| VARVE_LIFETIMEBOUND| *// NOLINT.*", "", "\n".join(lines))
     lines = textwrap.dedent(code).rstrip().splitlines()
     shift = 0
     for number, line in enumerate(lines):

@@ -324,13 +324,12 @@ Result<Figures> measure(const std::filesystem::path& directory, const BenchComma
 }  // namespace
 
 Exit run(const BenchCommand& command) {
-  constexpr std::size_t append_bytes_max = std::size_t{1} << 20;  // see Options::batch_bytes_max
+  constexpr std::size_t append_bytes_max = std::size_t{16} << 20;  // see Options::batch_bytes_max
   if (command.batch > append_bytes_max / command.record_bytes)
     return fail(
-        {Errc::invalid_argument,
-         fmt::format(
-             "--batch {} with --record-bytes {}: one append is limited to 1 MiB; lower either flag",
-             command.batch, command.record_bytes)});
+        {Errc::invalid_argument, fmt::format("--batch {} with --record-bytes {}: one append is "
+                                             "limited to 16 MiB; lower either flag",
+                                             command.batch, command.record_bytes)});
   if (const auto none = check_no_log(command.directory); !none) return fail(none.error());
   const StopSignals stop;
   auto directory = TemporaryDirectory::make(command.directory);

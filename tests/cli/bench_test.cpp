@@ -77,7 +77,7 @@ TEST_CASE("cli: bench does not touch a log, nor make directories", "[cli][bench]
 TEST_CASE("cli: bench refuses what no append takes before it makes anything", "[cli][bench]") {
   const TempDir dir;
   const Outcome refused =
-      run_varve({"bench", dir.path(), "--batch", "10000", "--record-bytes", "1000"});
+      run_varve({"bench", dir.path(), "--batch", "10000", "--record-bytes", "2000"});
   check_complaint(refused, usage);
   CHECK(refused.err.find("--batch 10000") != std::string::npos);
   CHECK(std::filesystem::is_empty(dir.path()));
@@ -87,7 +87,7 @@ TEST_CASE("cli: bench that fails cleans up, and touches nothing else", "[cli][be
   const TempDir dir;
   std::ofstream(dir.path() / "thesis.txt") << "mine";
   const Outcome outcome = run_varve(  // no append has room for what comes with the values
-      {"bench", dir.path(), "--records", "1024", "--batch", "1024", "--record-bytes", "1024"});
+      {"bench", dir.path(), "--records", "1024", "--batch", "1024", "--record-bytes", "16KiB"});
   check_complaint(outcome, error);
   CHECK(outcome.err.find("batch") != std::string::npos);
   CHECK(outcome.out.empty());

@@ -4,13 +4,13 @@
 set_directory_properties(PROPERTIES LABELS compile_fail)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-  set(lock_checks -Werror=thread-safety -Werror=thread-safety-beta)
+  set(clang_checks -Werror=thread-safety -Werror=thread-safety-beta -Werror=dangling)
 else()
-  list(FILTER sources EXCLUDE REGEX "/lock_[a-z_]+\\.cpp$")
+  list(FILTER sources EXCLUDE REGEX "/(lock|dangling)_[a-z_]+\\.cpp$")
 endif()
 foreach(source IN LISTS sources)
   cmake_path(GET source STEM name)
-  set(compile "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=unused-result ${lock_checks}
+  set(compile "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=unused-result ${clang_checks}
               "-I${PROJECT_SOURCE_DIR}/include" "${source}")
   add_test(NAME "compile_fail: ${name} compiles without its bug" COMMAND ${compile})
   add_test(NAME "compile_fail: ${name} is refused with its bug" COMMAND ${compile} -DWITH_BUG)

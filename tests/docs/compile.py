@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 BLOCK = re.compile(r"^ *```cpp\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
-INCLUDE = re.compile(r"^ *#include .*$", re.MULTILINE)
+INCLUDE = re.compile(r"^ *#(?:include |define VARVE_INCLUDE_).*$", re.MULTILINE)
 
 
 def blocks(path):

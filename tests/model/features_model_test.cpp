@@ -4,12 +4,14 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "model/backward_reader.hpp"
 #include "model/expected_log.hpp"
 #include "support/run_codec.hpp"
 #include "support/sweep.hpp"
@@ -44,7 +46,8 @@ class Run {
  public:
   explicit Run(std::uint64_t seed)
       : workload_(seed, {.large_bytes_max = 2500, .plain_one_in = 2}),
-        environment_(std::make_shared<SettableEnvironment>(seed)) {
+        environment_(std::make_shared<SettableEnvironment>(seed)),
+        backward_(~seed) {
     offer("append", &Run::append, 12);
     offer("sync", &Run::sync);
     offer("tick", &Run::tick, 2);
@@ -69,6 +72,7 @@ class Run {
     if (draws("restarts")) offer("restart_at", &Run::restart);
     if (draws("values")) offer("store_value", &Run::store_vote);
     if (draws("sync_async")) offer("sync_async", &Run::sync_later, 2);
+    if (seed % 4 == 3) offer("take_turn", &Run::take_turn);
     reserves_ = draws("reserve");
     reads_apart_ = draws("read-only");
     reuses_ = draws("reuse");
@@ -82,6 +86,7 @@ class Run {
       INFO("features:" << features_ << "\nstep " << step << " after:" << history_);
       environment_->set(1'000'000 + step * 100);
       REQUIRE_NOTHROW((this->*call)());
+      REQUIRE_NOTHROW(backward_.step(*log_, expected_));
       REQUIRE(audit_files(*disk_) == "");
       if (background_ == Background::manual) REQUIRE(audit_account(*disk_, *log_) == "");
     }
@@ -132,6 +137,7 @@ class Run {
   void open() {
     open_journal();
     if (keys_ != 0 && random().one_in(4)) ++keys_;
+    backward_.reset();
     log_ = open_log(disk_, options());
   }
 
@@ -350,6 +356,21 @@ class Run {
     read();
   }
 
+  // Another writer waits for the lock while this one appends and closes.
+  void take_turn() {
+    Options waiting = options();
+    REQUIRE(fails_with(Log::open(disk_, waiting), Errc::locked));
+    waiting.open_timeout = std::chrono::minutes(1);
+    auto next = std::async(std::launch::async, [&] { return Log::open(disk_, waiting); });
+    append();
+    log_->close().value();
+    await_handlers();
+    expected_.make_durable(expected_.end);
+    backward_.reset();
+    log_ = next.get().value();
+    read();
+  }
+
   void cut_power() {
     REQUIRE(seen_.failed == 0);
     for (const auto& disk : {journal_disk_, disk_})
@@ -379,6 +400,7 @@ class Run {
 
   Workload workload_;
   std::shared_ptr<SettableEnvironment> environment_;
+  BackwardReader backward_;
   std::vector<std::pair<const char*, Call>> calls_;
   std::string features_;
   std::string history_;

@@ -30,7 +30,7 @@ int main() {
     const auto offsets = log->append(batch);
     check(offsets && offsets->end == varve::Offset{3}, "a batch gets the offsets that follow");
 
-    const std::string big(8u << 20, 'x');
+    const std::string big(17u << 20, 'x');
     const auto refused = log->append({.value = varve::bytes(big)});
     check(!refused && refused.error() == varve::Errc::batch_too_large, "a large record is refused");
 

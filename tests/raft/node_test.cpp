@@ -108,6 +108,34 @@ TEST_CASE("raft: followers are connected to each other", "[raft][node]") {
   }
 }
 
+TEST_CASE("raft: a batch of several megabytes is replicated with default options", "[raft][node]") {
+  std::vector<Machine> members(3);
+  std::vector<std::string> founders;
+  for (Machine& member : members) {
+    member.start();
+    founders.push_back(member.address);
+  }
+  for (Machine& member : members)
+    member.log = open_log(member.directory.path(),
+                          Options{.replicator = member.node->replicator(
+                                      "large", {.founders = founders, .forwards = true})});
+  const std::string entry(240u << 10, 'e');
+  const std::vector<Record> records(64, Record{.value = bytes(entry)});
+  // Two of these are forwarded.
+  for (Machine& member : members) {
+    OffsetRange offsets;
+    REQUIRE(comes_true([&] {
+      offsets = member.log->append(records).value_or(OffsetRange());
+      return offsets.size() == records.size();
+    }));
+    for (const Machine& other : members) {
+      REQUIRE(other.log->wait(offsets.end - 1, std::chrono::minutes(1)));
+      Reader newest = other.log->reader(offsets.end, {.newest_first = true});
+      CHECK((newest.advance() && text(*newest.record().value) == entry));
+    }
+  }
+}
+
 TEST_CASE("raft: what is too large to be sent is refused", "[raft][node]") {
   Machine member;
   member.start();

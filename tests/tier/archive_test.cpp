@@ -34,6 +34,9 @@ TEST_CASE("archive: a reader crosses the boundary by offset and by time", "[tier
   CHECK(rig.archive.find(archived_time(500), &rig.log).value() == Offset{100});
   auto bounded = rig.archive.reader({3}, &rig.log, {.until = Offset{30}});
   CHECK(read_archived(bounded) == 30);
+  auto backwards = rig.archive.reader(rig.log.end_offset(), &rig.log, {.newest_first = true});
+  const auto refused = backwards.next();
+  CHECK((!refused.has_value() && refused.error() == Errc::invalid_argument));
   auto alone = rig.open().reader({0});
   CHECK(read_archived(alone) == rig.archive.offsets().end.value);
   CHECK(rig.archive.verify().value().records == rig.archive.offsets().size());

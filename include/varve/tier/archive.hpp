@@ -187,6 +187,7 @@ class VARVE_EXPORT Archive {
                          const Log* local = nullptr) const;
 
   // `local`, if given, is the log that continues the archive. It serves all offsets that it holds.
+  // With ReadOptions::newest_first, every read fails with Errc::invalid_argument.
   ArchiveReader reader(Offset from, const Log* local = nullptr, ReadOptions options = {}) const;
 
   // As Log::find, over the archive and `local`. Usually downloads at most one object.

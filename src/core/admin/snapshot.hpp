@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/detail/base/mutex.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/options.hpp"
@@ -23,9 +24,6 @@ Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
 // Rewrites the first segment of an uncommitted copy without the records below its start.
 Result<void> leave_out_head(StorageBackend& copy, Manifest& manifest, const Options& log_options,
                             bool was_shared, SnapshotReport& report);
-
-// ENOTEMPTY if `to` holds anything but a lock file.
-Result<void> check_empty(StorageBackend& to);
 
 // Removes an unfinished log, its manifest first. Errors are ignored.
 void remove_log_files(StorageBackend& to);

@@ -10,4 +10,5 @@ target_sources(
   log_readers.cpp
   log_store.cpp
   log_values.cpp
+  open_wait.cpp
   write_ahead.cpp)

@@ -13,10 +13,12 @@
 #include "read/reader_impl.hpp"
 #include "read/subscription_impl.hpp"
 #include "read/watch.hpp"
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/replay/replay.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/write_ahead.hpp"
 
@@ -78,12 +80,13 @@ Result<void> Log::truncate_prefix(Offset new_start) {
 
 Result<void> Log::truncate_suffix(Offset new_end) {
   VARVE_TRY(impl_->begin_change());
-  if (impl_->replica)
-    return Error(
-        Errc::invalid_argument,
-        "cannot truncate the suffix of a replicated log; its replicator decides where it ends");
+  if (impl_->replica) return detail::check_new_end(*impl_->core, new_end.value);
   auto truncated = impl_->report_failure(impl_->editor->truncate_suffix(new_end));
   return truncated ? truncated : detail::in_log(*impl_->core->storage, truncated.error());
+}
+
+Result<void> detail::check_truncate_suffix(const Log& log, Offset new_end) {
+  return check_new_end(*LogAccess::impl(log).core, new_end.value);
 }
 
 Result<Offset> Log::roll() {

@@ -30,6 +30,8 @@
 namespace varve::inline v0 {
 namespace detail {
 
+class OpenWait;
+
 // The feature in Slot::async.
 class AppendQueue : public Feature {
  public:
@@ -225,8 +227,11 @@ struct Log::Impl {
   void note_refused(const Error& error, std::uint64_t bytes = 0);
   void note_full();
 
+  // The first reports the outcome of the second.
+  static Result<Log> open_log(const std::shared_ptr<StorageBackend>& storage, Options options,
+                              detail::OpenWait& wait);
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
-                                            Options options);
+                                            Options options, detail::OpenWait& wait);
   Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                            const std::shared_ptr<detail::OpenJournal>& journal);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "log/open_wait.hpp"
 #include "platform/platform.hpp"
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -18,6 +18,7 @@
 #include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/readers_file.hpp"
+#include "varve/detail/state/waiting_open.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/file_storage.hpp"
@@ -103,22 +104,6 @@ void derive_options(Options& options) {
   options.segment_bytes = Room::segment_bytes_for(options);
 }
 
-// Spends Options::open_timeout. `locate` opens the storage anew each time, because the directory
-// may be missing, or be replaced by one with the log.
-template <class Locate>
-void await_creation(Options& options, const Locate& locate) {
-  using namespace std::chrono_literals;
-  if (options.access != Access::read_only || options.open_timeout <= 0ms) return;
-  const Deadline deadline = deadline_after(std::exchange(options.open_timeout, 0ms));
-  for (auto pause = 1ms; !deadline || std::chrono::steady_clock::now() < *deadline;
-       pause = std::min(2 * pause, 20ms)) {
-    const Result<std::shared_ptr<StorageBackend>> storage = locate();
-    const auto manifest = storage ? (*storage)->stat(manifest_name) : storage.error();
-    if (manifest || !is_missing(manifest.error())) return;
-    std::this_thread::sleep_for(pause);
-  }
-}
-
 Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
                                 const Options& options) {
   VARVE_TRY(replay_journal(storage, nullptr));
@@ -138,13 +123,19 @@ Result<void> start_threads(Tasks& tasks) {
 }  // namespace detail
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
+  return detail::open_log_calling(directory, std::move(options), {});
+}
+
+Result<Log> detail::open_log_calling(const std::filesystem::path& directory, Options options,
+                                     const std::function<void()>& meanwhile) {
+  OpenWait wait(options, meanwhile);
   const bool create = options.create && options.access == Access::read_write;
   detail::derive_options(options);
   auto checked = detail::check(options);
-  if (checked) detail::await_creation(options, [&] { return open_file_storage(directory, false); });
+  if (checked) wait.await_creation([&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
                          : std::move(checked).error();
-  if (storage) return open(*std::move(storage), std::move(options));
+  if (storage) return LogImpl::open_log(*storage, std::move(options), wait);
   detail::EventLog(options.logger.get(), directory.string())
       .write_error(detail::events::open_failed, storage.error());
   return storage.error();
@@ -152,9 +143,15 @@ Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
 
 Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) {
   if (!storage) return detail::bad_option("Log::open: the storage is null");
+  detail::OpenWait wait(options);
+  return Impl::open_log(storage, std::move(options), wait);
+}
+
+Result<Log> Log::Impl::open_log(const std::shared_ptr<StorageBackend>& storage, Options options,
+                                detail::OpenWait& wait) {
   const std::shared_ptr<Logger> logger = options.logger;
   const bool is_replica = options.replicator != nullptr;
-  auto impl = Impl::open(storage, std::move(options));
+  auto impl = Impl::open(storage, std::move(options), wait);
   if (!impl) {
     const Error error =
         detail::in_log(*storage, is_replica ? detail::for_replica(impl.error()) : impl.error());
@@ -174,19 +171,24 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
 }
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
-                                                   Options options) {
+                                                   Options options, detail::OpenWait& wait) {
   detail::derive_options(options);
   VARVE_TRY(detail::check(options));
-  detail::await_creation(options, [&] { return storage; });
+  wait.await_creation([&] { return storage; });
   auto impl = std::make_unique<Impl>();
-  const auto begin = std::chrono::steady_clock::now();
   // Taken out of the options, which a Reader may keep long after the log is closed. So only this
   // function reads Options::journal.
   std::shared_ptr<detail::OpenJournal> journal;
   if (const auto owner = std::exchange(options.journal, nullptr))
     journal = {owner, owner->for_logs_};
   if (journal) VARVE_TRY(journal->check_process());
-  if (options.access == Access::read_only)
+  const bool writes = options.access == Access::read_write;
+  if (writes) {
+    VARVE_TRY(detail::check_place(*storage, options));  // a lock is a file, too
+    VARVE_TRY_ASSIGN(impl->lock, wait.lock(*storage));
+  }
+  const auto begin = std::chrono::steady_clock::now();
+  if (!writes)
     VARVE_TRY(impl->open_reader(std::move(storage), std::move(options), journal.get()));
   else
     VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), journal));
@@ -197,11 +199,6 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                                     const std::shared_ptr<detail::OpenJournal>& journal) {
-  VARVE_TRY(detail::check_place(*storage, options));  // a lock is a file, too
-  auto locked = storage->lock();
-  if (!locked && locked.error() == Errc::locked && detail::await_disposals())
-    locked = storage->lock();
-  VARVE_TRY_ASSIGN(lock, std::move(locked));
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !storage->stat(detail::manifest_name))
     VARVE_TRY(detail::create_readers_file(*storage));

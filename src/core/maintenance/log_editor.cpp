@@ -17,23 +17,6 @@
 namespace varve::inline v0::detail {
 namespace {
 
-Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
-  const std::uint64_t start = core.marks.start.load();
-  const std::uint64_t end = core.marks.end.load();
-  const std::string cannot = "cannot truncate at offset " + std::to_string(new_end);
-  if (new_end < start || new_end > end)
-    return range_error(
-        cannot + "; choose one from " + std::to_string(start) + " to " + std::to_string(end),
-        {{start}, {end}});
-  VARVE_TRY(check_end_keeps_checkpoint(core, {new_end}));
-  const std::uint64_t cleaned = compacted_end(core);
-  if (new_end < cleaned && new_end > start)
-    return Error(Errc::invalid_argument,
-                 cannot + ": compaction may have deleted older values of the keys below offset " +
-                     std::to_string(cleaned) + "; truncate at or above that offset");
-  return {};
-}
-
 // A checkpoint beyond the end drops all records, so it cannot wait for pins as others do.
 Result<void> check_nothing_pinned(LogCore& core, const NamedPins& pins, Offset checkpoint) {
   const std::uint64_t end = core.marks.end.load();

@@ -4,6 +4,7 @@ target_sources(
   follower.cpp
   pin.cpp
   reader.cpp
+  reader_backward.cpp
   reader_commit.cpp
   shared_reader.cpp
   subscription.cpp

@@ -1,6 +1,7 @@
 #include "varve/reader.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -76,6 +77,10 @@ Reader::Impl::Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptio
   cursor_.frame().truncations = &core_->truncations.count();
   cursor_.frame().truncations_seen = core_->truncations.completed();
   if (core_->refresher) reading_.emplace(core_->truncations, truncations_seen());
+  if (!options.newest_first) return;
+  backward_ = std::make_unique<detail::BackwardScan>();
+  if (options.until) backward_->until = options.until->value;
+  backward_->move_to(from.value);
 }
 
 // Takes the current list of segments. Returns whether it is a new one.
@@ -274,6 +279,13 @@ auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
   }
 }
 
+// Reads forwards, up to the position of a reader that goes backwards.
+Result<bool> Reader::Impl::read_below_top(const std::function<Result<bool>()>& advance) {
+  options_.until = Offset{backward_->top};
+  cursor_.lower_limit(backward_->top);
+  return read_once(std::cref(advance));
+}
+
 void Reader::Impl::set_error(const Error& error) {
   error_ = detail::in_log(*core_->storage, error);
   // A mapping that has faulted stays unreadable, but the next call may succeed with a new one.
@@ -314,6 +326,7 @@ Reader::~Reader() = default;
 
 bool Reader::go_on() {
   Impl& reader = *impl_;
+  if (reader.backward_) return reader.go_back();
   if (!reader.error_ && reader.cursor_.advance_in_frame()) return true;
   detail::SeekBackOnThrow back{*this, next_offset()};
   const auto moved = reader.read([&] { return reader.cursor_.advance(); });
@@ -342,6 +355,12 @@ Result<std::optional<RecordView>> Reader::next() & {
 Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
   Impl& reader = *impl_;
   detail::SeekBackOnThrow back{*this, next_offset()};
+  if (reader.backward_) {
+    Result<std::optional<BatchView>> older = reader.go_back_by_batch();
+    if (reader.error_) older = *reader.error_;
+    back.returned = true;
+    return older;
+  }
   auto batch = reader.read([&] { return reader.cursor_.advance_batch(verbatim); });
   if (batch.has_value()) {
     reader.error_.reset();
@@ -364,6 +383,7 @@ void Reader::keep_batch() {
 
 // An append never spans two frames, and becomes visible as a whole.
 bool Reader::at_batch_end() const noexcept {
+  if (impl_->backward_) return impl_->backward_->records.empty();
   const detail::SegmentCursor& cursor = impl_->cursor_;
   return (impl_->next() == cursor.limit() && !impl_->at_until()) || cursor.frame().at_end();
 }
@@ -381,14 +401,18 @@ void Reader::seek(Offset offset) noexcept {
   if (reader.reading_) reader.reading_->move_to(reader.truncations_seen());
   reader.error_.reset();
   reader.cursor_.move_to(offset.value);
+  if (reader.backward_) reader.backward_->move_to(offset.value);
 }
 
-Offset Reader::next_offset() const noexcept { return {impl_->next()}; }
+Offset Reader::next_offset() const noexcept {
+  return {impl_->backward_ ? impl_->backward_->top : impl_->next()};
+}
 
 Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   Impl& reader = *impl_;
   // The reader has moved past damage. Any other error would repeat.
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
+  if (reader.backward_) return reader.has_older();
   if (reader.at_until()) return false;
   const auto ready = reader.is_readable();
   if (!ready.has_value()) return detail::in_log(*reader.core_->storage, ready.error());

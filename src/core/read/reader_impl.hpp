@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,6 +40,30 @@ struct ReaderName {
   std::uint64_t unreported_at = 0;
   std::uint64_t dropped = 0;        // see Reader::dropped
   std::uint64_t dropped_below = 0;  // a seek back does not count these again
+};
+
+// What a Reader has only with ReadOptions::newest_first. It lists the starts of some frames below its
+// position. From the last of them on, it passes each frame forwards, and then returns its records
+// backwards. So visibility, verification and damage are those of any other Reader.
+struct BackwardScan {
+  std::optional<std::uint64_t> until{};
+  std::uint64_t top = 0;    // the records below it are still to be returned
+  bool is_visible = false;  // `top` has been lowered to the visible end
+  std::uint64_t span = 1;   // how many offsets to list next
+  std::vector<FrameStart> frames{};
+  std::weak_ptr<const SegmentFile> file{};       // that has them
+  std::vector<const std::byte*> records{};       // of the current frame, below `top`
+  std::uint64_t passed_from = offset_max.value;  // there are no others from here on
+  std::vector<RecordView> batch{};               // of next_batch()
+
+  void move_to(std::uint64_t offset) noexcept {
+    top = offset;
+    is_visible = false;
+    span = 1;
+    passed_from = offset_max.value;
+    frames.clear();
+    records.clear();
+  }
 };
 }  // namespace detail
 
@@ -86,10 +111,16 @@ struct Reader::Impl {
   Result<void> store(const Commit& commit) const;  // uses nothing that reading changes
   Result<void> commit(Offset offset);
 
+  // With ReadOptions::newest_first. The first two set error_.
+  bool go_back();
+  std::optional<BatchView> go_back_by_batch();
+  bool has_older() const noexcept;
+
   std::shared_ptr<detail::LogCore> core_;
   ReadOptions options_;
   detail::SegmentCursor cursor_;
   std::unique_ptr<detail::ReaderName> name_{};             // null: it has none
+  std::unique_ptr<detail::BackwardScan> backward_{};       // null: it reads forwards
   std::optional<detail::Truncations::Reading> reading_{};  // of a read-only log, for Log::pin
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below next(); an error until seek()
@@ -112,6 +143,13 @@ struct Reader::Impl {
   Error out_of_range() const;
   Error lose(const std::string& text, OffsetRange offsets);
   Error lose_missing();
+
+  bool load_older();
+  Result<void> see_top();
+  Result<void> list_older_frames(std::uint64_t floor);
+  Result<void> pass_older_frame(std::uint64_t floor);
+  Result<bool> read_below_top(const std::function<Result<bool>()>& advance);
+  std::uint64_t segment_floor(std::uint64_t offset) const;
 
   std::uint64_t version_ = no_version;
   std::shared_ptr<const detail::SegmentList>

@@ -75,6 +75,9 @@ Result<Watch> start_watch(const std::shared_ptr<LogCore>& core, WatchRequest req
 Result<Watch> Reader::watch(WatchHandler ready) const {
   const Impl& reader = *impl_;
   if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
+  if (reader.backward_)
+    return Error(Errc::invalid_argument,
+                 "a reader with ReadOptions::newest_first gets no new records; use Log::watch");
   if (reader.at_until())
     return Error(Errc::offset_out_of_range, "the reader has reached ReadOptions::until");
   detail::WatchRequest request{reader.next(), reader.options_.visible, reader.truncations_seen(),

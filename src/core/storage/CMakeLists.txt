@@ -12,4 +12,5 @@ target_sources(
   sigbus_guard.cpp
   simulated_disk.cpp
   simulated_file.cpp
-  storage.cpp)
+  storage.cpp
+  writer_queue.cpp)

@@ -458,6 +458,10 @@ Result<std::unique_ptr<StorageLock>> FaultyStorage::lock() {
   return detail::FaultyLock::take(state_, std::nullopt);
 }
 
+Result<std::unique_ptr<WriterTurn>> FaultyStorage::queue_for_lock() {
+  return state_->inner->queue_for_lock();
+}
+
 bool FaultyStorage::has_running_writer() const { return state_->inner->has_running_writer(); }
 
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock_reader(std::string_view name) {

@@ -24,6 +24,7 @@
 #include "storage/posix_file.hpp"
 #include "storage/reader_lock.hpp"
 #include "storage/storage_name.hpp"
+#include "storage/writer_queue.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -169,6 +170,11 @@ class FileStorage final : public StorageBackend {
     VARVE_TRY_ASSIGN(auto lock, lock_directory(directory_));
     if (directory_->file_mode) VARVE_TRY(apply_mode());
     return lock;
+  }
+
+  Result<std::unique_ptr<WriterTurn>> queue_for_lock() override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+    return join_writer_queue(*directory_);
   }
 
   Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override {

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "storage/directory_locks.hpp"
 #include "storage/held_locks.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -29,23 +30,25 @@ Error reader_in_use(std::string_view name) {
 class DirectoryReaderLock final : public StorageLock {
  public:
   DirectoryReaderLock(Descriptor directory, std::string_view name)
-      : fd_(std::move(directory)),
+      : locks_(std::move(directory)),
         first_byte_(
             static_cast<off_t>((std::uint64_t{1} << 62U) + 2 * (checksum(bytes(name)) >> 4U))) {
-    held_.watch(fd_.get(), fd_.get());
+    held_.watch(locks_.fd(), locks_.fd());
   }
 
   // A child that was made without fork()'s handlers would keep the lock after the close.
   ~DirectoryReaderLock() override {
-    if (::getpid() == process_) (void)set(F_UNLCK, 2);
+    if (::getpid() == process_) locks_.release(first_byte_, 2);
   }
 
   Result<bool> acquire(const std::string& path) {
     constexpr int attempts = 200;
-    for (int attempt = 0; attempt < attempts && !is_locked_by_another(first_byte_ + 1); ++attempt) {
-      if (!set(F_RDLCK, 1)) return failure(path, "lock");
-      const bool alone = !is_locked_by_another(first_byte_);
-      if (!set(alone ? F_RDLCK : F_UNLCK, 2)) return failure(path, "lock");
+    for (int attempt = 0; attempt < attempts && !locks_.held_by_another(first_byte_ + 1, 1);
+         ++attempt) {
+      if (!locks_.share(first_byte_, 1)) return failure(path, "lock");
+      const bool alone = !locks_.held_by_another(first_byte_, 1);
+      if (!(alone ? locks_.share(first_byte_, 2) : locks_.release(first_byte_, 2)))
+        return failure(path, "lock");
       if (alone) return true;
       std::this_thread::sleep_for(std::chrono::microseconds(random_bits(nullptr) % 2000));
     }
@@ -53,27 +56,8 @@ class DirectoryReaderLock final : public StorageLock {
   }
 
  private:
-  static struct flock range(short type, off_t start, off_t count) noexcept {
-    struct flock described {};
-    described.l_type = type;
-    described.l_whence = SEEK_SET;
-    described.l_start = start;
-    described.l_len = count;
-    return described;
-  }
-
-  bool set(short type, off_t count) const noexcept {
-    struct flock wanted = range(type, first_byte_, count);
-    return retry([&] { return ::fcntl(fd_.get(), F_OFD_SETLK, &wanted); }) == 0;
-  }
-
-  bool is_locked_by_another(off_t byte) const noexcept {
-    struct flock found = range(F_WRLCK, byte, 1);
-    return ::fcntl(fd_.get(), F_OFD_GETLK, &found) == 0 && found.l_type != F_UNLCK;
-  }
-
   const pid_t process_ = ::getpid();
-  Descriptor fd_;
+  DirectoryLocks locks_;
   const off_t first_byte_;
   HeldLock held_;
 };

@@ -31,6 +31,9 @@ struct ArchiveReader::Impl {
 
   // Returns false if there is nothing to read.
   Result<bool> open() {
+    if (options.newest_first)
+      return Error(Errc::invalid_argument,
+                   "an archive cannot be read newest first; read it forwards, or restore it");
     if (options.until && position >= *options.until) return false;
     if (is_local(position)) {
       reader = local->reader(position, options);

@@ -163,7 +163,7 @@ class BatchEncoder {
   }
 
   static std::uint32_t greatest_body(const Options& options) noexcept {
-    constexpr std::uint32_t usual = 1u << 20;
+    constexpr std::uint32_t usual = 16u << 20;
     std::uint32_t fits = body_bytes_max(options.segment_bytes);
     if (const Cipher* const cipher = encrypting(options.cipher))
       fits -= static_cast<std::uint32_t>(encrypted_body_bytes(*cipher, 0));

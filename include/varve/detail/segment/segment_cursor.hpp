@@ -16,6 +16,12 @@
 
 namespace varve::inline v0::detail {
 
+// A place in a segment from which reading can start. Like an entry of the index, it is only a hint.
+struct FrameStart {
+  std::uint64_t offset = 0;
+  Position position{};  // zero: unknown
+};
+
 // Call open(), set_limit() and seek(), then advance() until it returns false. After lost_records()
 // the cursor is past the damage, and may need another seek(). After any other error it has not
 // moved. One thread at a time.
@@ -64,6 +70,7 @@ class SegmentCursor {
     limit_ = end;
     stable_end_ = stable_end;
   }
+  void lower_limit(std::uint64_t end) noexcept { limit_ = std::min(limit_, end); }
   std::uint64_t limit() const noexcept { return limit_; }
   bool at_limit() const noexcept { return frame_.next >= limit_; }
 
@@ -73,6 +80,13 @@ class SegmentCursor {
     frame_.stop = 0;
     slice_records_ = 1;
     leave();
+  }
+
+  // The same for an offset at or after `start`, which list_frames() has found in the open segment.
+  void move_to(std::uint64_t offset, const FrameStart& start) noexcept {
+    move_to(offset);
+    if (start.position != Position() && start.position < end_)
+      sought_ = {start.position, start.offset, offset + 1};
   }
 
   // Positions the cursor at a frame at or before the next offset.
@@ -143,6 +157,53 @@ class SegmentCursor {
       }
     }
     return std::optional<BatchView>();
+  }
+
+  // For reading newest first: lists the starts of the frames, gaps and damaged ranges up to the one
+  // with the next offset, from that with the offset `from` or from the segment's first. Call it after
+  // seek(). It reports no damage, and reading needs another seek().
+  void list_frames(std::uint64_t from, std::vector<FrameStart>& starts) {
+    const std::uint64_t wanted = std::exchange(frame_.next, from);
+    go_by_index();
+    frame_.next = wanted;
+    while (expected_ <= wanted) {
+      while (!starts.empty() && starts.back().offset >= expected_) starts.pop_back();
+      starts.push_back({expected_, position_});
+      if (position_ >= end_) break;
+      const auto frame = frames().read_unverified(position_);
+      if (is_usual(frame)) {
+        go_past(*frame);
+      } else if (!enter_frame() || frame_.entered() || frame_.next != wanted) {
+        break;
+      }
+    }
+    move_to(wanted);
+  }
+
+  // Like advance(), but passes the remaining records of a frame and lists where they begin, for
+  // FrameCursor::step_back().
+  Result<bool> pass_frame(std::vector<const std::byte*>& starts) {
+    starts.clear();
+    while (positioned_ && !at_limit()) {
+      if (!frame_.entered()) {
+        VARVE_TRY(enter_frame());
+        continue;
+      }
+      frame_.pass_records(limit_, starts);
+      VARVE_TRY(check_file());
+      if (starts.empty()) {
+        if (const auto taken = take_record(); !taken.has_value()) return taken;
+        continue;
+      }
+      // The frame may cover more offsets than it has records.
+      if (frame_.exhausted() || frame_.offset() >= limit_) skip_to(expected_);
+      return true;
+    }
+    return false;
+  }
+
+  bool step_back(const std::byte* start) noexcept {
+    return frame_.step_back(start, *segment_.file()->mapping);
   }
 
   // Fails if the records of the current frame may have read as zeros since it was verified.
@@ -253,6 +314,12 @@ class SegmentCursor {
     return {};
   }
 
+  // Whether a header from read_unverified() is that of the expected records.
+  bool is_usual(const Result<Frame>& frame) const noexcept {
+    return frame && frame->header_valid && frame->header.base_offset == expected_ &&
+           !frame->header.is_control();
+  }
+
   bool is_unstable() const noexcept { return expected_ >= stable_end_; }
 
   Result<void> enter_complete(const Frame& frame, std::optional<CodecId> verbatim) {
@@ -277,16 +344,14 @@ class SegmentCursor {
   Result<void> enter_frame_after_seek() {
     if (position_ >= end_ || is_unstable()) return enter_frame();
     auto frame = frames().read_unverified(position_);
-    if (!frame || !frame->header_valid || frame->header.base_offset != expected_ ||
-        frame->header.is_control() || frame_.next < expected_)
-      return enter_frame();
+    if (!is_usual(frame) || frame_.next < expected_) return enter_frame();
     if (frame_.next >= frame->end_offset()) {
       go_past(*frame);
       return {};
     }
     // A reader that continues is scanning, for which whole frames are faster.
     const std::uint32_t wanted = std::exchange(slice_records_, 0);
-    // Seeks that stay in one small frame, as when reading newest first, share a verified copy.
+    // Seeks that stay in one small frame share a verified copy.
     const bool stays = sought_.position == position_ && frame->count > 1 &&
                        frame->body.size() < BlockSums::body_bytes_min;
     sought_ = {position_, expected_, frame->end_offset()};
@@ -382,7 +447,8 @@ class SegmentCursor {
   // Handles a frame that is not the expected one.
   Result<void> reject(const Frame& frame, const char* what) {
     VARVE_TRY(check_file());  // a failed disk reads as zeros, which is not damage
-    if (from_index_) {        // the index is only a hint
+    const bool is_expected = frame.header_valid && frame.header.base_offset == expected_;
+    if (from_index_ && !is_expected) {  // the index is only a hint
       go_to_start();
       return {};
     }

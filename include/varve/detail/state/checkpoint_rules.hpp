@@ -79,6 +79,28 @@ inline Result<void> check_end_keeps_checkpoint(const LogCore& core, Offset new_e
                    std::to_string(checkpoint->offset) + "; store an earlier checkpoint first");
 }
 
+// Whether Log::truncate_suffix can end the log there.
+inline Result<void> check_new_end(const LogCore& core, std::uint64_t new_end) {
+  const std::uint64_t start = core.marks.start.load();
+  const std::uint64_t end = core.marks.end.load();
+  const std::string cannot = "cannot truncate at offset " + std::to_string(new_end);
+  if (core.replicated)
+    return Error(
+        Errc::invalid_argument,
+        "cannot truncate the suffix of a replicated log; its replicator decides where it ends");
+  if (new_end < start || new_end > end)
+    return range_error(
+        cannot + "; choose one from " + std::to_string(start) + " to " + std::to_string(end),
+        {{start}, {end}});
+  VARVE_TRY(check_end_keeps_checkpoint(core, {new_end}));
+  const std::uint64_t cleaned = compacted_end(core);
+  if (new_end < cleaned && new_end > start)
+    return Error(Errc::invalid_argument,
+                 cannot + ": compaction may have deleted older values of the keys below offset " +
+                     std::to_string(cleaned) + "; truncate at or above that offset");
+  return {};
+}
+
 // What a replica's log will be after it was replaced by an image.
 struct ImageStart {
   std::uint64_t start_offset = 0;

@@ -126,15 +126,42 @@ class FrameCursor : public RecordCursor {
   std::uint64_t body_check() const noexcept { return body_check_; }
 
   // The offset of the record that decode() reads next. It can be below or above `next`.
-  std::uint64_t offset() const noexcept {
-    return sparse_ ? sparse_->offset_of(index_) : base_ + index_;
-  }
+  std::uint64_t offset() const noexcept { return offset_at(index_); }
 
   // Reads one record into `record`, and does not change `next`. Returns false if it is malformed.
   bool decode() noexcept {
     record.offset = {offset()};
     if (!decode_record(rest, base_time_ms_, record)) return false;
     ++index_;
+    return true;
+  }
+
+  // Moves past the records below `end`, and sets `starts` to where those from `next` on begin. Stops
+  // before one that is malformed.
+  [[gnu::flatten]] void pass_records(std::uint64_t end, std::vector<const std::byte*>& starts) {
+    const std::uint32_t first = index_from(next);
+    const std::uint32_t last = std::max(first, index_from(end));
+    starts.resize(last - first);
+    Bytes after = rest;
+    std::uint32_t index = index_;
+    for (const std::byte* start = after.data(); index < last && skip_record(after, 0);
+         start = after.data(), ++index)
+      if (index >= first) starts[index - first] = start;
+    starts.resize(std::max(index, first) - first);
+    if (!starts.empty()) next = offset_at(index - 1) + 1;
+    index_ = index;
+    rest = after;
+  }
+
+  // Reads the last record that was passed and is not yet read, which begins at `start`. Returns false
+  // if `file`, the frame's mapping, has failed under it. Reading forwards needs another enter().
+  bool step_back(const std::byte* start, const StorageMapping& file) noexcept {
+    Bytes from(start, rest.data());
+    // Zeros would pass for a record without a key and a value.
+    if (!decode_record(from, base_time_ms_, record) || (!record.value && file.faulted()))
+      return false;
+    next = offset_at(--index_);
+    record.offset = {next};
     return true;
   }
 
@@ -229,6 +256,14 @@ class FrameCursor : public RecordCursor {
   Buffers& buffers() {
     if (!buffers_) buffers_ = std::make_unique<Buffers>();
     return *buffers_;
+  }
+  std::uint64_t offset_at(std::uint32_t index) const noexcept {
+    return sparse_ ? sparse_->offset_of(index) : base_ + index;
+  }
+  // Of the first record at or after `offset`, which is not below the frame.
+  std::uint32_t index_from(std::uint64_t offset) const noexcept {
+    if (sparse_) return sparse_->first_from(offset);
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(offset - base_, count_));
   }
   bool has_batch() const noexcept { return buffers_ && buffers_->batch; }
 

@@ -1,0 +1,22 @@
+// The checks of calls that change files, for a tool that shows first what it would do.
+#pragma once
+
+#include "varve/export.hpp"
+#include "varve/result.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0 {
+
+class Log;
+class StorageBackend;
+
+namespace detail {
+
+// Returns the error with which Log::truncate_suffix would refuse that end. The log may be read-only.
+VARVE_EXPORT Result<void> check_truncate_suffix(const Log& log, Offset new_end);
+
+// ENOTEMPTY if the target of a copy holds anything but a lock file and hidden entries.
+VARVE_EXPORT Result<void> check_empty(StorageBackend& to);
+
+}  // namespace detail
+}  // namespace varve::inline v0

@@ -1,0 +1,58 @@
+#include "log/open_wait.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "varve/detail/base/dispose.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+OpenWait::OpenWait(const Options& options, std::function<void()> meanwhile)
+    : awaits_creation_(options.access == Access::read_only),
+      deadline_(deadline_after(options.open_timeout)),
+      meanwhile_(std::move(meanwhile)) {}
+
+// The pauses grow with the wait, so that what ends it is noticed a sixteenth of that time late.
+void OpenWait::pause(Clock::duration least, Clock::time_point since) {
+  using namespace std::chrono_literals;
+  const Clock::time_point now = Clock::now();
+  if (meanwhile_ && now - called_ >= 50ms) {
+    called_ = now;
+    meanwhile_();
+  }
+  Deadline until = deadline_;
+  be_called_at(until, now + std::clamp<Clock::duration>((now - since) / 16, least, 20ms));
+  std::this_thread::sleep_until(*until);
+}
+
+void OpenWait::await_creation(const Locate& locate) {
+  for (const auto since = Clock::now(); awaits_creation_ && !is_over();
+       pause(std::chrono::milliseconds(1), since)) {
+    const auto storage = locate();
+    const auto manifest = storage ? (*storage)->stat(manifest_name) : storage.error();
+    if (manifest || !is_missing(manifest.error())) return;
+  }
+}
+
+// A writer that does not wait joins the queue too, or it could starve those that do.
+Result<std::unique_ptr<StorageLock>> OpenWait::lock(StorageBackend& storage) {
+  using namespace std::chrono_literals;
+  VARVE_TRY_ASSIGN(const std::unique_ptr<WriterTurn> turn, storage.queue_for_lock());
+  bool was_first = false;
+  for (auto since = Clock::now();;) {
+    VARVE_TRY_ASSIGN(const bool is_first, turn ? turn->has_come() : true);
+    if (is_first != std::exchange(was_first, is_first)) since = Clock::now();
+    auto locked =
+        is_first ? storage.lock() : Error(Errc::locked, "another writer is waiting for the lock");
+    if (locked || locked.error() != Errc::locked) return locked;
+    // A Log of this process may still be closing on the disposal thread.
+    if (is_over()) return is_first && await_disposals() ? storage.lock() : std::move(locked);
+    pause(is_first ? 20us : 300us, since);
+  }
+}
+
+}  // namespace varve::inline v0::detail
