@@ -80,7 +80,7 @@ Ref Cursor::take() {
     fill_stored_record(record, reader.record());
     detail::check_copied_record(reader).value();
   } catch (...) {
-    reader.seek(reader.record().offset);
+    reader.seek(reader.record().offset + (kind_.is_newest_first ? 1 : 0));
     note_position(false);
     throw;
   }
@@ -105,7 +105,7 @@ Ref Cursor::take_within(const Deadline& deadline) {
   for (;;) {
     if (Ref record = take()) return record;
     const std::chrono::milliseconds slice = deadline.slice();
-    if (slice.count() == 0) return {};
+    if (slice.count() == 0 || !may_wait()) return {};
     wait(slice);
   }
 }

@@ -24,6 +24,7 @@ class Cursor {
     Visible visible = Visible::committed;
     bool follows = false;  // an iteration waits for new records
     bool is_named = false;
+    bool is_newest_first = false;
   };
 
   Cursor(SharedLog log, Reader reader, Kind kind);
@@ -47,6 +48,7 @@ class Cursor {
 
   // These take no lock, and also work after close().
   bool follows() const { return kind_.follows; }
+  bool may_wait() const { return !kind_.is_newest_first; }
   Offset offset() const { return {offset_.load(std::memory_order_relaxed)}; }
   // The position of a commit. It passes damage only once the caller has read on.
   Offset finished() const { return {finished_.load(std::memory_order_relaxed)}; }

@@ -33,10 +33,14 @@ std::optional<double> Deadline::seconds_left() const {
   return end_.count() == 0 ? 0 : std::max((end_ - now()).count(), 0.0);
 }
 
+std::chrono::milliseconds Deadline::left() const {
+  constexpr double century = Seconds(std::chrono::years(100)).count();
+  const double seconds = std::min(seconds_left().value_or(century), century);
+  return std::chrono::ceil<std::chrono::milliseconds>(Seconds(seconds));
+}
+
 std::chrono::milliseconds Deadline::slice() const {
-  constexpr double slice_seconds = 0.05;
-  const double left = std::min(seconds_left().value_or(slice_seconds), slice_seconds);
-  return std::chrono::ceil<std::chrono::milliseconds>(Seconds(left));
+  return std::min(left(), std::chrono::milliseconds(50));
 }
 
 void add_deadlines(PyObject* module) {

@@ -16,6 +16,9 @@ class Deadline {
   // Nullopt: there is no limit.
   std::optional<double> seconds_left() const;
 
+  // The same, but at most a century.
+  std::chrono::milliseconds left() const;
+
   // How long the next call may wait, which is zero once the time is over. Python runs signal
   // handlers only between calls, so it is at most 50 ms.
   std::chrono::milliseconds slice() const;

@@ -4,6 +4,7 @@
 #include <Python.h>
 #include <unistd.h>
 
+#include <memory>
 #include <utility>
 
 namespace varve::inline v0::python {
@@ -81,6 +82,14 @@ class ReleasedGil {
   ReleasedGil(const ReleasedGil&) = delete;
   ReleasedGil& operator=(const ReleasedGil&) = delete;
   ~ReleasedGil() { restore(thread_); }
+
+  // Takes the GIL for as long as check_signals() needs it.
+  void handle_signals() const {
+    const auto release = [](PyThreadState*) { PyEval_SaveThread(); };
+    restore(thread_);
+    const std::unique_ptr<PyThreadState, decltype(release)> held(thread_, release);
+    check_signals();
+  }
 
  private:
   // Inside the destructor, which is noexcept, the compiler may leave out the trap.

@@ -8,7 +8,9 @@
 #include "binding.hpp"
 #include "c/modules.hpp"
 #include "c/settings.hpp"
+#include "deadline.hpp"
 #include "module.hpp"
+#include "varve/detail/state/waiting_open.hpp"
 #include "varve/journal.hpp"
 
 namespace varve::inline v0::python {
@@ -46,15 +48,22 @@ std::shared_ptr<const Cipher> to_cipher(PyObject* keys) {
   return c::cipher_of(converted).value();
 }
 
-Ref open_log(PyObject* directory, PyObject* settings, PyObject* journal, PyObject* keys) {
+Ref open_log(PyObject* directory, PyObject* settings, PyObject* journal, PyObject* keys,
+             PyObject* timeout) {
   Options options;
+  options.open_timeout = Deadline(timeout).left();
   if (journal != Py_None) options.journal = *unbox<JournalHandle>(journal).get();
   if (keys != Py_None) options.cipher = to_cipher(keys);
   const std::string path = to_text(directory);
   const SettingLines lines(settings);
-  return box<SharedLog>(make_shared_value(without_gil([&] {
-    return Log::open(path, c::parse_settings(lines.get(), std::move(options)).value()).value();
-  })));
+  const auto open = [&] {
+    const ReleasedGil released;
+    return detail::open_log_calling(path,
+                                    c::parse_settings(lines.get(), std::move(options)).value(),
+                                    [&] { released.handle_signals(); })
+        .value();
+  };
+  return box<SharedLog>(make_shared_value(open()));
 }
 
 Ref open_journal(PyObject* directory, PyObject* settings) {

@@ -17,12 +17,16 @@ Ref make_reader(PyObject* reader_class, const SharedLog& log, Reader reader, Cur
 }
 
 Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, bool follows,
-              bool durable) {
+              bool durable, bool newest_first) {
+  if (follows && newest_first)
+    refuse(PyExc_ValueError, "follow and newest_first exclude each other");
   const std::optional<Offset> from = to_optional_offset(start, "start");
   const Visible visible = durable ? Visible::durable : Visible::committed;
-  Reader reader = without_gil(
-      [&] { return log->reader(from ? *from : log->start_offset(), {.visible = visible}); });
-  return make_reader(reader_class, log, std::move(reader), {visible, follows});
+  Reader reader = without_gil([&] {
+    const auto edge = [&] { return newest_first ? log->end_offset() : log->start_offset(); };
+    return log->reader(from ? *from : edge(), {.visible = visible, .newest_first = newest_first});
+  });
+  return make_reader(reader_class, log, std::move(reader), {visible, follows, false, newest_first});
 }
 
 Ref open_reader(PyObject* reader_class, const SharedLog& log, PyObject* name, PyObject* start,
@@ -54,6 +58,7 @@ void add_readers(PyObject* module) {
   add_function<&Cursor::dropped>(module, "reader_dropped");
   add_function<&Cursor::close>(module, "reader_close");
   add_function<&Cursor::follows>(module, "reader_follows");
+  add_function<&Cursor::may_wait>(module, "reader_may_wait");
   add_function<&Cursor::offset>(module, "reader_offset");
   add_function<&Cursor::finished>(module, "reader_finished");
 }

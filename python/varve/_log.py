@@ -1,7 +1,6 @@
 """Log: a durable sequence of records in a directory."""
 
 import os
-import time
 from collections.abc import Mapping
 from datetime import timedelta
 from functools import partial
@@ -10,14 +9,11 @@ from typing import Literal, NoReturn
 from . import _arguments, _loop, _native
 from ._arguments import Data, Milliseconds, StrPath
 from ._compaction import Compaction, CompactionReport
-from ._errors import Code, Error
 from ._journal import Journal
 from ._reader import Reader
 from ._records import Batch, Checkpoint, Headers, Pin, Record, StoredRecord, to_batch
 
 Ack = Literal["disk", "os"]
-
-_OPEN_RETRY_SECONDS = 0.05
 
 
 class Log:
@@ -58,9 +54,10 @@ class Log:
     ) -> None:
         """Opens the log, creates it if there is none, and recovers it after a crash.
 
-        `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. A read-only log
-        waits up to `open_timeout_ms` for a writer to create it. The other arguments are the
-        settings of docs/library/c-api.md, with an underscore for each dot. None keeps a default.
+        `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. A writer waits
+        up to `open_timeout_ms` for its turn, and a read-only log for a writer to create it. The
+        other arguments are the settings of docs/library/c-api.md, with an underscore for each dot.
+        None keeps a default.
         `untyped` takes them as they are spelled there; type checkers refuse that.
 
         Raises Code.LOCKED (another writer has it), Code.CORRUPT, Code.NOT_A_LOG,
@@ -70,20 +67,11 @@ class Log:
         for name in ("self", "directory", "journal", "keys", "open_timeout_ms", "untyped"):
             del settings[name]
         settings.update(untyped)
-        arguments = (os.fsencode(directory), _arguments.settings(settings),
-                     None if journal is None else journal._journal,
-                     None if keys is None else tuple(keys.items()))
-        deadline = _native.deadline(_arguments.milliseconds(open_timeout_ms) / 1000)
-        while True:
-            seconds = _native.seconds_left(deadline)
-            try:
-                self._log = _native.open_log(*arguments)
-                return
-            except (FileNotFoundError, Error) as error:
-                missing = not isinstance(error, Error) or error.code == Code.NOT_A_LOG
-                if not missing or seconds == 0 or access != "read_only":
-                    raise
-            time.sleep(min(seconds or _OPEN_RETRY_SECONDS, _OPEN_RETRY_SECONDS))
+        self._log = _native.open_log(
+            os.fsencode(directory), _arguments.settings(settings),
+            None if journal is None else journal._journal,
+            None if keys is None else tuple(keys.items()),
+            _arguments.milliseconds(open_timeout_ms) / 1000)
 
     def close(self) -> None:
         """Makes all records durable and unlocks the log. It may be repeated.
@@ -172,16 +160,20 @@ class Log:
         """
         _native.sync(self._log)
 
-    def read(self, start: int | None = None, *, follow: bool = False,
-             durable: bool = False) -> Reader:
+    def read(self, start: int | None = None, *, follow: bool = False, durable: bool = False,
+             newest_first: bool = False) -> Reader:
         """Iterates from `start`, or from the first record.
 
         With `follow` it waits for new records until the reader or the log is closed. With `durable`
         it returns only records that survive power loss.
 
-        Reading raises the errors of Reader.poll, also for a `start` that is out of range.
+        With `newest_first` it returns the records below `start` in descending order, or all from
+        the newest on. That reader always continues below its offset, and never waits.
+
+        Raises ValueError for `follow` with `newest_first`. Reading raises the errors of
+        Reader.poll, also for a `start` that is out of range.
         """
-        return _native.read(Reader, self._log, start, follow, durable)
+        return _native.read(Reader, self._log, start, follow, durable, newest_first)
 
     def read_one(self, offset: int) -> StoredRecord:
         """Returns the record at exactly that offset. Use read for consecutive records.
@@ -200,7 +192,8 @@ class Log:
         retention and delete_consumed; `expire_after_ms` is as for pin. With ack="os", commits take
         no sync, and survive only a crash of the process.
 
-        Raises Code.LOCKED while an open reader of any process has the name, and the errors of pin.
+        Raises Code.LOCKED while an open reader of any process has the name, Code.CORRUPT if its
+        position is damaged, and the errors of pin.
         """
         return _native.open_reader(Reader, self._log, name, start, follow, durable,
                                    _arguments.expiry(expire_after_ms), ack)
@@ -208,19 +201,22 @@ class Log:
     def remove_reader(self, name: str) -> None:
         """Durably removes the position, if there is one.
 
-        Raises Code.LOCKED while it is in use, and the errors of pin.
+        Raises Code.LOCKED while it is in use, Code.CORRUPT, and the errors of pin.
         """
         _native.remove_reader(self._log, name)
 
     def readers(self) -> dict[str, Pin]:
         """The positions of all named readers, in the order of their names. They are also pins.
 
-        Raises Code.CORRUPT, Code.CLOSED or OSError.
+        Raises Code.CORRUPT, Code.READ_ONLY (the log is a replica), Code.CLOSED or OSError.
         """
         return _by_name(_native.readers(self._log))
 
     def __iter__(self) -> Reader:
         return self.read()
+
+    def __reversed__(self) -> Reader:
+        return self.read(newest_first=True)
 
     def __aiter__(self) -> Reader:
         return self.read()
@@ -309,8 +305,8 @@ class Log:
     def unpin(self, name: str) -> None:
         """Durably removes the pin, if there is one.
 
-        Raises Code.LOCKED (it is the position of an open reader), Code.FAILED, Code.READ_ONLY,
-        Code.CLOSED or OSError.
+        Raises Code.LOCKED (it is the position of an open reader), Code.CORRUPT, Code.FAILED,
+        Code.READ_ONLY, Code.CLOSED or OSError.
         """
         _native.unpin(self._log, name)
 
@@ -325,8 +321,9 @@ class Log:
         drops all records and continues there.
 
         Raises Code.OFFSET_OUT_OF_RANGE, Code.INVALID_ARGUMENT (the log is compacted beyond
-        `offset`, or that is above the end while records must stay), Code.NO_SPACE, Code.READ_ONLY
-        or Code.CLOSED. After Code.FAILED or OSError, reopen the log to see the outcome.
+        `offset`, or that is above the end while records must stay), Code.UNSUPPORTED_FORMAT (the
+        log needs an encryption key), Code.NO_SPACE, Code.READ_ONLY or Code.CLOSED. After
+        Code.FAILED or OSError, reopen the log to see the outcome.
         """
         _native.checkpoint(self._log, offset, state, keep_from)
 

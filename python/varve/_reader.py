@@ -48,7 +48,7 @@ class Reader(_native.Cursor):
 
     async def poll_async(self, timeout: float | None = 0) -> StoredRecord | None:
         """Like poll, but other tasks run while it waits. Raises the errors of poll."""
-        deadline = _native.deadline(timeout)
+        deadline = _native.deadline(timeout if _native.reader_may_wait(self) else 0)
         # No await follows a read, so a cancellation cannot lose the record.
         record = _native.reader_continue_turn(self)
         while record is None:

@@ -1,27 +1,32 @@
 // Checkpoints of the C API.
+#include <string>
 #include <utility>
 
 #include "c/convert.hpp"
 #include "c/handle.hpp"
 #include "c/status.hpp"
+#include "varve/detail/base/guard.hpp"
 
 struct varve_checkpoint_writer {  // NOLINT(readability-identifier-naming): c.h names it
   varve::CheckpointWriter& writer;
   // Of the first failed write. A handler that ignores it must not store a state with a hole.
   int status = VARVE_OK;
+  std::string message{};  // the handler may take the thread's, or cause another error
 };
 
 namespace c = varve::c;
 
 VARVE_C_EXPORT int varve_checkpoint_write(varve_checkpoint_writer* writer, varve_bytes piece) {
   if (writer == nullptr) return c::fail_null(__func__, "writer");
-  if (writer->status != VARVE_OK) return writer->status;
+  if (writer->status != VARVE_OK) return c::fail(writer->status, writer->message);
   writer->status = c::shielded([&] {
     if (!c::is_valid(piece))
       return c::fail(VARVE_ERROR_INVALID_ARGUMENT,
                      "invalid argument: the state has a size but no data");
     return c::status_of(writer->writer.write(c::to_bytes(piece).value_or(varve::Bytes())));
   });
+  if (writer->status != VARVE_OK)
+    (void)varve::detail::guarded([&] { writer->message = varve_last_error(); });
   return writer->status;
 }
 
@@ -32,14 +37,16 @@ VARVE_C_EXPORT int varve_checkpoint_save(varve_log* log, uint64_t offset, uint64
   if (keep_from != VARVE_KEEP_NONE) options.keep_from = varve::Offset{keep_from};
   return c::shielded([&] {
     int written = VARVE_OK;
+    std::string message;
     const auto write = [&](varve::CheckpointWriter& to) {
       varve_checkpoint_writer writer{to};
       const int returned = save(context, &writer);
       written = writer.status;
+      message = std::move(writer.message);
       return c::result_of(written != VARVE_OK ? written : returned, "save");
     };
     const auto stored = log->log.checkpoint({offset}, write, options);
-    return written != VARVE_OK ? written : c::status_of(stored);  // keeps the write's message
+    return written != VARVE_OK ? c::fail(written, message) : c::status_of(stored);
   });
 }
 

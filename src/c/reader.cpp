@@ -18,6 +18,7 @@
 
 struct varve_reader {  // NOLINT(readability-identifier-naming): c.h names it
   varve::Reader reader;
+  bool is_newest_first = false;
   varve_record_view view{};
   std::vector<varve_header> headers{};  // of `view`
   varve::c::RecordBlock block{};
@@ -32,7 +33,8 @@ namespace {
     show_headers(record, self.headers, self.view);
     return VARVE_OK;
   });
-  if (status != VARVE_OK) self.reader.seek(record.offset);  // or the caller would miss the record
+  // Or the caller would miss the record.
+  if (status != VARVE_OK) self.reader.seek(record.offset + (self.is_newest_first ? 1 : 0));
   return status;
 }
 
@@ -55,7 +57,9 @@ namespace {
   }
 }
 
-int fill_block(Reader& reader, RecordBlock& block) {
+int fill_block(varve_reader& self) {
+  Reader& reader = self.reader;
+  RecordBlock& block = self.block;
   while (reader.advance()) {
     block.add(reader.record());
     if (block.full()) return VARVE_OK;
@@ -65,20 +69,23 @@ int fill_block(Reader& reader, RecordBlock& block) {
   // After an error of the disk, the last records may have been copied as zeros.
   if (!status && status.error().code().category() != error_category()) return fail(status.error());
   // The next call meets the error again. Only damage and gaps have moved the reader.
-  if (reader.next_offset() != block.end() || (!status && status.error() == Errc::corrupt))
-    reader.seek(block.end());
+  const Offset after = block.last() + (self.is_newest_first ? 0 : 1);
+  if (reader.next_offset() != after || (!status && status.error() == Errc::corrupt))
+    reader.seek(after);
   return VARVE_OK;
 }
 
 int open_unnamed(const Log& log, Offset from, std::optional<Offset> until, uint32_t flags,
                  varve_reader** reader) {
-  const auto visible = visible_of(flags);
+  constexpr uint32_t backwards = VARVE_READ_NEWEST_FIRST;
+  const bool newest_first = (flags & backwards) != 0;
+  const auto visible = visible_of(flags & ~backwards);
   if (!visible) return fail(visible.error());
-  if (until && *until < from)
-    return fail(Error(Errc::invalid_argument, "until (" + std::to_string(until->value) +
-                                                  ") is below from (" + std::to_string(from.value) +
-                                                  ")"));
-  *reader = new varve_reader{log.reader(from, {.until = until, .visible = *visible})};
+  if (until && (newest_first ? *until > from : *until < from))
+    return fail(Error(Errc::invalid_argument, "until (" + std::to_string(until->value) + ") is " +
+                                                  (newest_first ? "above" : "below") + " from (" +
+                                                  std::to_string(from.value) + ")"));
+  *reader = new varve_reader{log.reader(from, {until, *visible, newest_first}), newest_first};
   return VARVE_OK;
 }
 
@@ -188,7 +195,7 @@ VARVE_C_EXPORT int varve_reader_next_block(varve_reader* reader, size_t count_ma
     return c::fail(VARVE_ERROR_INVALID_ARGUMENT, "invalid argument: count_max must be at least 1");
   const varve::Offset from = reader->reader.next_offset();
   reader->block.reset(count_max, bytes_max);
-  const int status = c::shielded([&] { return c::fill_block(reader->reader, reader->block); });
+  const int status = c::shielded([&] { return c::fill_block(*reader); });
   if (status == VARVE_OK) *block = &reader->block.view();
   if (status < 0 || status == VARVE_ERROR_INTERNAL) reader->reader.seek(from);
   return status;

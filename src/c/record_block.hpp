@@ -82,8 +82,8 @@ class RecordBlock {
                bytes_max_;
   }
 
-  // The offset after the last record. The block must not be empty.
-  Offset end() const noexcept { return {offsets_.back() + 1}; }
+  // The offset of the last record. The block must not be empty.
+  Offset last() const noexcept { return {offsets_.back()}; }
 
   const varve_record_block& view() noexcept {
     view_ = {

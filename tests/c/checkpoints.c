@@ -30,8 +30,11 @@ static void a_checkpoint_is_written_and_read_in_pieces(void) {
 
 static int ignore_a_failed_write(void* context, varve_checkpoint_writer* writer) {
   (void)context;
-  varve_checkpoint_write(writer, (varve_bytes){NULL, 1});
-  varve_checkpoint_write(writer, bytes("rest"));
+  const varve_error* error;
+  varve_error_take(varve_checkpoint_write(writer, (varve_bytes){NULL, 1}), &error);
+  varve_error_free(error);
+  REFUSED(varve_checkpoint_write(writer, bytes("rest")), "no data");
+  REFUSED(varve_checkpoint_write(NULL, bytes("another error")), "writer");
   return VARVE_OK;
 }
 

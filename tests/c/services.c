@@ -64,6 +64,28 @@ static void one_record_outlives_its_log(void) {
   varve_record_free(record);
 }
 
+static void a_reader_goes_backwards_without_waiting(void) {
+  varve_log* log = open_numbers();
+  varve_reader* reader;
+  const varve_record_view* record;
+  const varve_record_block* block;
+  OK(varve_reader_open(log, UINT64_MAX, VARVE_READ_NEWEST_FIRST, &reader));
+  CHECK(equals(next(reader)->value, "2999") && varve_reader_offset(reader) == COUNT - 1);
+  OK(varve_reader_next_block(reader, COUNT, 1 << 20, &block));
+  CHECK(block->count == COUNT - 1 && block->offsets[0] == 2998 && block->offsets[2998] == 0);
+  CHECK(varve_reader_next(reader, -1, &record) == VARVE_END);
+  varve_reader_close(reader);
+
+  const uint32_t durable = VARVE_READ_NEWEST_FIRST | VARVE_READ_DURABLE;
+  OK(varve_reader_open_until(log, COUNT, 2799, durable, &reader));
+  CHECK(equals(next(reader)->value, "2800") && equals(next(reader)->value, "2799"));
+  CHECK(varve_reader_next(reader, -1, &record) == VARVE_END);
+  varve_reader_close(reader);
+  REFUSED(varve_reader_open_until(log, 1, 2, durable, &reader), "is above from");
+  REFUSED(varve_log_open_reader(log, "name", 0, VARVE_READ_NEWEST_FIRST, 0, &reader), "flags");
+  OK(varve_close(log));
+}
+
 static void a_reader_stops_at_its_limit_without_waiting(void) {
   varve_log* log = open_numbers();
   varve_reader* reader;
@@ -465,6 +487,7 @@ static void bad_arguments_of_backups_and_metrics_are_named(void) {
 
 static const struct test_case cases[] = {
     CASE(one_record_outlives_its_log),
+    CASE(a_reader_goes_backwards_without_waiting),
     CASE(a_reader_stops_at_its_limit_without_waiting),
     CASE(reads_by_offset_notice_compacted_records),
     CASE(the_name_of_a_value_may_be_any_bytes),

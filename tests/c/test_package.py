@@ -395,6 +395,18 @@ class Package(Case):
             log.truncate_prefix(end)
         self.assertEqual(waiting.result(), end)
 
+    def test_a_writer_waits_for_its_turn(self):
+        first = self.open()
+        with self.fails(Code.LOCKED):
+            self.open(open_timeout_ms=10)
+        with self.interrupted():
+            self.open(open_timeout_ms=float("inf"))
+        with ThreadPoolExecutor(1) as pool:
+            second = pool.submit(self.open, open_timeout_ms=timedelta(minutes=2))
+            first.append("a")
+            first.close()
+        self.assertEqual(second.result().append("b"), 1)
+
     def test_a_reader_starts_first_and_resumes_by_name(self):
         with self.interrupted():
             self.open(access="read_only", open_timeout_ms=120_000)

@@ -1,5 +1,6 @@
 """Scans in the Python package, beside truncations, damage, threads and signals."""
 
+import asyncio
 import copy
 import dataclasses
 import gc
@@ -30,6 +31,24 @@ class Scans(Case):
         log = self.open(segment_bytes=1 << 18)
         log.append_batch(map(str, range(count)), ack="os")
         return log
+
+    def test_newest_first_goes_down_to_the_start_and_never_waits(self):
+        log = self.numbered_log(3000)
+        self.assertEqual(offsets(reversed(log)), list(range(2999, -1, -1)))
+        reader = log.read(3, newest_first=True)
+        self.assertEqual((next(reader).value, reader.offset), (b"2", 2))
+        self.assertEqual(offsets(log.read(reader.offset, newest_first=True)), [1, 0])
+        reader.seek(0)
+        self.assertIsNone(reader.poll(None))
+        self.assertIsNone(asyncio.run(reader.poll_async(None)))
+        self.assertRaises(ValueError, log.read, follow=True, newest_first=True)
+
+    def test_newest_first_continues_below_damage(self):
+        reader = reversed(self.damaged_log())
+        self.assertEqual(offsets(islice(reader, 20)), list(range(59, 39, -1)))
+        with self.fails(Code.CORRUPT):
+            next(reader)
+        self.assertEqual(offsets(reader), list(range(29, -1, -1)))
 
     def test_records_of_every_shape_are_read_back(self):
         draw = random.Random(1)

@@ -17,8 +17,8 @@ extern "C" {
  * and removes those records, durably and atomically. Pinned records and those from `keep_from` on
  * stay. If `offset` is above the end, the log drops all records and continues there.
  * Errors: OFFSET_OUT_OF_RANGE, INVALID_ARGUMENT (the log is compacted beyond `offset`, or that is
- * above the end while records must stay), NO_SPACE, READ_ONLY, CLOSED. After FAILED or an errno,
- * reopen the log to see the outcome. */
+ * above the end while records must stay), UNSUPPORTED_FORMAT (the log needs an encryption key),
+ * NO_SPACE, READ_ONLY, CLOSED. After FAILED or an errno, reopen the log to see the outcome. */
 int varve_checkpoint_set(varve_log* log, uint64_t offset, uint64_t keep_from, varve_bytes state);
 
 /* The same for a state of any size. `save` runs on this thread and writes it in pieces. If a write

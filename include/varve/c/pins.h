@@ -34,7 +34,7 @@ int varve_pin_set(varve_log* log, const char* name, uint64_t offset, int64_t exp
 int varve_pin_get(const varve_log* log, const char* name, uint64_t* offset);
 
 /* Durably removes the pin. Succeeds if there is none. Errors: FAILED, READ_ONLY, LOCKED (it is
- * the position of an open named reader), CLOSED, an errno. */
+ * the position of an open named reader), CORRUPT, CLOSED, an errno. */
 int varve_pin_remove(varve_log* log, const char* name);
 
 /* `pin` is valid until the visitor returns. The visitor may use the log. It must not call longjmp. */

@@ -31,15 +31,22 @@ enum {
   VARVE_READ_ACKNOWLEDGED = 4 /* Stop before a record whose append still waits for its sync. */
 };
 
-/* Opens a reader at the offset `from`. `flags` is 0 or one of these. The first read reports an
- * offset that is out of range. Sets *reader, to NULL on an error.
+/* Reads the records below `from` in descending order, down to the start of the log. If `from` is
+ * above the end, such as UINT64_MAX, it begins with the newest record. The reader always reads below
+ * varve_reader_offset, also after a seek. It never waits, and cannot be watched. */
+enum { VARVE_READ_NEWEST_FIRST = 8 };
+
+/* Opens a reader at the offset `from`. `flags` may have one of VARVE_READ_DURABLE and
+ * VARVE_READ_ACKNOWLEDGED, and VARVE_READ_NEWEST_FIRST. The first read reports an offset that is out
+ * of range. Sets *reader, to NULL on an error.
  * Errors: INVALID_ARGUMENT. */
 int varve_reader_open(const varve_log* log, uint64_t from, uint32_t flags, varve_reader** reader);
 
 /* Like varve_reader_open, but the reader stops before the offset `until`, which may be above the
  * end of the log. There its reads return VARVE_END without waiting, and varve_reader_offset is at
- * least `until`. A seek keeps the limit.
- * Errors: INVALID_ARGUMENT (`until` is below `from`). */
+ * least `until`. A seek keeps the limit. With VARVE_READ_NEWEST_FIRST it reads down to and including
+ * `until`, and ends with OFFSET_OUT_OF_RANGE if the log starts above that.
+ * Errors: INVALID_ARGUMENT (`until` is below `from`, or above it when reading newest first). */
 int varve_reader_open_until(const varve_log* log, uint64_t from, uint64_t until, uint32_t flags,
                             varve_reader** reader);
 
@@ -66,7 +73,7 @@ int varve_reader_seek(varve_reader* reader, uint64_t offset);
 uint64_t varve_reader_offset(const varve_reader* reader);
 
 /* Waits until a reader at `offset` has something to read, or returns VARVE_END after `timeout_ms`;
- * a negative one has no limit. `flags` is as for a reader. It needs no reader, so other threads can
+ * a negative one has no limit. `flags` is as for a reader that goes forwards. It needs no reader, so other threads can
  * use that meanwhile. Errors: CLOSED, FAILED, OFFSET_OUT_OF_RANGE, an errno. */
 int varve_wait_readable(const varve_log* log, uint64_t offset, uint32_t flags, int64_t timeout_ms);
 
@@ -86,7 +93,8 @@ enum { VARVE_COMMIT_OS = 256 };
  *
  * A position holds back retention and the setting delete_consumed. A read-only log needs write access
  * to the directory, and a writer with that setting or with reader_pins.
- * Errors: LOCKED (an open reader of any process has the name), and those of varve_pin_set. */
+ * Errors: LOCKED (an open reader of any process has the name), CORRUPT (the stored position is
+ * damaged), and those of varve_pin_set. */
 int varve_log_open_reader(varve_log* log, const char* name, uint64_t start, uint32_t flags,
                           int64_t expire_after_ms, varve_reader** reader);
 
@@ -108,7 +116,8 @@ uint64_t varve_reader_dropped(const varve_reader* reader);
 /* Durably removes the position. Succeeds if there is none. Errors: as varve_log_open_reader. */
 int varve_log_remove_reader(varve_log* log, const char* name);
 
-/* Like varve_log_pins, for the positions. Errors: CORRUPT, CLOSED, an errno. */
+/* Like varve_log_pins, for the positions.
+ * Errors: CORRUPT, READ_ONLY (a replica that is open for reading only), CLOSED, an errno. */
 int varve_log_readers(const varve_log* log, varve_pins** readers);
 
 /* ---- Blocks ---------------------------------------------------------------------------------- */

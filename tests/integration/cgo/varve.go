@@ -23,9 +23,9 @@ static int read_one(varve_log* log, uint64_t offset, const varve_record_view** r
                     error_out error) {
   return varve_error_take(varve_read_one(log, offset, record), error);
 }
-static int open_until(varve_log* log, uint64_t from, uint64_t until, varve_reader** reader,
-                      error_out error) {
-  return varve_error_take(varve_reader_open_until(log, from, until, 0, reader), error);
+static int open_until(varve_log* log, uint64_t from, uint64_t until, uint32_t flags,
+                      varve_reader** reader, error_out error) {
+  return varve_error_take(varve_reader_open_until(log, from, until, flags, reader), error);
 }
 static int wait_next(varve_reader* reader, const varve_record_view** record, error_out error) {
   return varve_error_take(varve_reader_next(reader, -1, record), error);
@@ -184,11 +184,20 @@ func (log Log) Read(offset uint64) ([]byte, error) {
 }
 
 // ReadRange returns the values at those offsets, and waits for any that are still to come.
-func (log Log) ReadRange(offsets Range) (values [][]byte, err error) {
+func (log Log) ReadRange(offsets Range) ([][]byte, error) {
+	return log.readValues(offsets.Begin, offsets.End, 0)
+}
+
+// ReadBackwards returns the values of a range, newest first. It does not wait.
+func (log Log) ReadBackwards(offsets Range) ([][]byte, error) {
+	return log.readValues(offsets.End, offsets.Begin, C.VARVE_READ_NEWEST_FIRST)
+}
+
+func (log Log) readValues(from, until uint64, flags C.uint32_t) (values [][]byte, err error) {
 	var reader *C.varve_reader
 	var record *C.varve_record_view
 	err = call(func(e C.error_out) C.int {
-		return C.open_until(log.handle, C.uint64_t(offsets.Begin), C.uint64_t(offsets.End), &reader, e)
+		return C.open_until(log.handle, C.uint64_t(from), C.uint64_t(until), flags, &reader, e)
 	})
 	if err != nil {
 		return nil, err

@@ -57,6 +57,9 @@ func TestReadsOneRecordAndARange(t *testing.T) {
 	values, err := log.ReadRange(Range{1, 3})
 	succeeds(t, err)
 	equal(t, values, [][]byte{valueAt(1), valueAt(2)})
+	values, err = log.ReadBackwards(Range{3, 100})
+	succeeds(t, err)
+	equal(t, values, [][]byte{valueAt(4), valueAt(3)})
 	_, err = log.ReadRange(Range{3, 1})
 	fails(t, err, InvalidArgument)
 
