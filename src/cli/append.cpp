@@ -233,6 +233,7 @@ Exit run(const AppendCommand& command) {
   options.compression = command.compression;
   options.cipher = command.cipher;
   options.file_mode = command.file_mode;
+  options.open_timeout = command.open_timeout;
   if (does_own_chores(command)) options.background = Background::manual;
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail(log.error());

@@ -1,10 +1,18 @@
 // varve backup and restore: copies of a log that are logs themselves.
+#include <filesystem>
+#include <functional>
+#include <system_error>
+
 #include <fmt/format.h>
 
 #include "broker_tools.hpp"
+#include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
+#include "truncate.hpp"
+#include "varve/detail/base/dry_run.hpp"
+#include "varve/file_storage.hpp"
 #include "varve/snapshot.hpp"
 
 namespace varve::cli {
@@ -33,6 +41,71 @@ Exit run(const CopyCommand& command, const char* doing, Work work) {
   return print(report, command);
 }
 
+Result<void> restore_and_truncate(const std::filesystem::path& to, Offset end,
+                                  const CopyCommand& command, const Progress& progress) {
+  const auto copied =
+      restore(command.from, to, {.progress = progress, .file_mode = command.file_mode});
+  if (!copied) return copied.error();
+  Result<Log> log = Log::open(to, truncating(command.cipher));
+  return log ? truncate_and_close(*log, end) : log.error();
+}
+
+// The whole backup is restored to a folder in TO, which keeps writers from creating a log in TO, and
+// is truncated there. TO then gets links to the result, and its manifest last. So an interrupted run
+// never leaves a log with the unwanted records.
+Result<SnapshotReport> restore_before(Offset end, const CopyCommand& command,
+                                      const Progress& progress) {
+  const auto target = open_file_storage(command.to, /*create=*/true, command.file_mode);
+  if (!target) return target.error();
+  std::filesystem::path whole = command.to / "restoring";
+  std::error_code error;
+  if (!std::filesystem::create_directory(whole, command.to, error))
+    return Error(error ? error : std::make_error_code(std::errc::file_exists),
+                 whole.string() + ": create");
+  const auto link = [&]() -> Result<SnapshotReport> {
+    const std::filesystem::path hidden = command.to / ".restoring";  // so that TO counts as empty
+    std::filesystem::rename(whole, hidden, error);
+    if (error) return Error(error, hidden.string() + ": create");
+    whole = hidden;
+    return snapshot(whole, command.to,
+                    {.share = true, .progress = progress, .file_mode = command.file_mode});
+  };
+  auto report = restore_and_truncate(whole, end, command, progress).and_then(link);
+  if (report) {  // nothing is shared with the backup
+    report->shared = 0;
+    report->bytes_copied = report->bytes;
+  }
+  std::filesystem::remove_all(whole, error);
+  if (error)
+    complain(fmt::format("warning: cannot delete {}: {}", whole.string(), error.message()));
+  return report;
+}
+
+Exit run_restore_until(const CopyCommand& command) {
+  Options options = looking();
+  options.cipher = command.cipher;
+  const Result<Log> backup = Log::open(command.from, options);
+  if (!backup) return fail(backup.error());
+  const Result<OffsetRange> left_out = plan_truncation(*backup, *command.until);
+  if (!left_out) return fail(left_out.error());
+  if (const auto target = open_file_storage(command.to, /*create=*/false))
+    if (const auto empty = detail::check_empty(**target); !empty) return fail(empty.error());
+  const auto announced =
+      announce_truncation(*backup, *left_out,
+                          fmt::format("restore {} to {} without the records", command.from.string(),
+                                      command.to.string()),
+                          command.dry_run);
+  if (!announced) return fail(announced.error());
+  if (!command.dry_run)
+    return run(command, "restoring", std::bind_front(restore_before, left_out->begin, command));
+  const OffsetRange kept{backup->start_offset(), left_out->begin};
+  Output output;
+  output.line(command.json ? Json{{"dry_run", true}, {"offsets", json_of(kept)}}.dump()
+                           : fmt::format("would restore offsets [{}, {})", kept.begin.value,
+                                         kept.end.value));
+  return output.finish(Exit::ok);
+}
+
 }  // namespace
 
 Exit run_backup(const CopyCommand& command) {
@@ -51,6 +124,7 @@ Exit run_backup(const CopyCommand& command) {
 
 Exit run_restore(const CopyCommand& command) {
   if (const auto exit = copy_if_broker(command)) return *exit;
+  if (command.until) return run_restore_until(command);
   return run(command, "restoring", [&](const Progress& progress) {
     return restore(command.from, command.to,
                    {.progress = progress, .file_mode = command.file_mode});

@@ -86,6 +86,10 @@ Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint
 
 std::optional<Exit> copy_if_broker(const CopyCommand& command) {
   if (!is_whole_broker(command.from)) return std::nullopt;
+  if (command.until)
+    return fail({Errc::invalid_argument,
+                 "--until is for the backup of one log; a broker is restored whole, because its "
+                 "partitions, groups and transactions must agree"});
   const auto report = with_progress_line("logs copied", [&](const Progress& progress) {
     return stream::restore_broker(command.from, command.to, progress, command.file_mode);
   });
@@ -176,19 +180,18 @@ void on_backup(Command& command, CopyCommand& copy) {
 
 void on_restore(Command& command, CopyCommand& copy) {
   auto& node = command.state<cluster::Options>();
-  auto& cipher = command.state<std::shared_ptr<const Cipher>>();
   const Flag address =
       command.option("--cluster", "HOST:PORT", node.address,
                      "Make TO the first node of a new cluster, with this cluster address");
   command.option("--cluster-name", "NAME", node.name, "Name of that cluster (default: varve)")
       .needs(address);
-  add_key_file(command, cipher);
-  command.on_run([&copy, &node, &cipher] {
+  command.on_run([&copy, &node] {
     if (node.address.empty()) return run_restore(copy);
     if (copy.file_mode) return fail({Errc::invalid_argument, "--cluster excludes --file-mode"});
+    if (copy.until) return fail({Errc::invalid_argument, "--cluster excludes --until"});
     node.listen = node.address;
     const auto report = with_progress_line("logs copied", [&](const Progress& progress) {
-      return cluster::restore_cluster(copy.from, copy.to, node, cipher, progress);
+      return cluster::restore_cluster(copy.from, copy.to, node, copy.cipher, progress);
     });
     return report ? print_broker_copy(copy, report->logs, report->bytes) : fail(report.error());
   });

@@ -32,6 +32,7 @@ struct AppendCommand {
   std::optional<std::uint32_t> segment_bytes{};
   Compression compression{};
   std::optional<std::uint32_t> file_mode{};
+  std::chrono::milliseconds open_timeout{0};
   std::shared_ptr<const Cipher> cipher{};
 };
 
@@ -41,16 +42,17 @@ struct ReadCommand {
   std::optional<Place> until{};
   std::optional<std::uint64_t> max{};
   bool follow = false;
+  bool newest_first = false;
   bool uncommitted = false;
   OutputFormat output{};
   std::shared_ptr<const Cipher> cipher{};
 };
 
-// What info, verify and dump have in common.
+// What info, verify, dump and checkpoint have in common.
 struct LookCommand {
   std::filesystem::path directory{};
   bool json = false;
-  std::shared_ptr<const Cipher> cipher{};  // info only
+  std::shared_ptr<const Cipher> cipher{};  // info and checkpoint
 };
 
 struct TrimCommand {
@@ -58,6 +60,14 @@ struct TrimCommand {
   std::optional<Place> before{};              // not Start or End; either this
   std::optional<std::uint64_t> keep_bytes{};  // or that
   bool ignore_pins = false;
+  bool dry_run = false;
+  bool json = false;
+  std::shared_ptr<const Cipher> cipher{};
+};
+
+struct TruncateCommand {
+  std::filesystem::path directory{};
+  std::optional<Place> from{};  // the first record that goes
   bool dry_run = false;
   bool json = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -88,6 +98,9 @@ struct CopyCommand {
   bool copy = false;        // backup: also what could be shared
   bool full_speed = false;  // backup: as fast as can be
   std::optional<std::uint32_t> file_mode{};
+  std::optional<Place> until{};            // restore: the first record that is left out
+  bool dry_run = false;                    // restore, with `until`
+  std::shared_ptr<const Cipher> cipher{};  // restore
 };
 
 // Either so many records, or as many as there is time for.
@@ -138,6 +151,8 @@ Exit run_dump(const LookCommand& command);
 void announce_salvage(const SalvageCommand& command);
 Exit run(const SalvageCommand& command);
 Exit run(const TrimCommand& command);
+Exit run(const TruncateCommand& command);
+Exit run_checkpoint(const LookCommand& command);
 Exit run(const CompactCommand& command);
 Exit run(const StatsCommand& command);
 Exit run(const BenchCommand& command);

@@ -1,4 +1,5 @@
 // Flags and help of the commands that work on a log directory.
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -29,6 +30,18 @@ Result<Place> read_trim_place(std::string_view text) {
   return place;
 }
 
+// Returns the place that follows an offset or a time.
+Result<Place> read_place_after(std::string_view text) {
+  const Result<Place> place = read_place_to_delete(text);
+  if (!place) return place.error();
+  if (const auto* offset = std::get_if<Offset>(&*place))
+    return Place(std::min(*offset, offset_max) + 1);
+  if (const auto* time = std::get_if<Timestamp>(&*place))
+    return Place(std::min(*time, Timestamp::max() - Timestamp::duration(1)) +
+                 Timestamp::duration(1));
+  return bad_value(text, "is not accepted here; give an offset or a time, or use --from");
+}
+
 void add_append(Command& varve) {
   Command& command = varve.add_command(
       "append", "Append each line of standard input as a record, and print its offset");
@@ -49,6 +62,9 @@ void add_append(Command& varve) {
   command.option("--file-mode", "MODE", append.file_mode, parse_file_mode,
                  "Octal mode of the log's files, such as 640 to let the group read (default: the "
                  "mode that the log has, or 600 for a new log)");
+  command.option("--open-timeout", "DURATION", append.open_timeout,
+                 duration_between({}, std::chrono::hours(24)),
+                 "Wait this long for other writers to finish, in turn (default: fail at once)");
   add_key_file(command, append.cipher);
   command.on_run([&append] { return run(append); });
 }
@@ -66,6 +82,10 @@ void add_read(Command& varve) {
   command
       .flag("--uncommitted", read.uncommitted,
             "Also print a replica's records that it does not know to be committed")
+      .excludes(follow);
+  command
+      .flag("--newest-first", read.newest_first,
+            "Print the same records in reverse order; --max then counts from the newest")
       .excludes(follow);
   add_output_format(command, read.output);
   command.footer(
@@ -126,6 +146,40 @@ void add_salvage(Command& varve) {
   command.footer(
       "--dry-run lists the damage as 'varve verify' does, and exits with 4 if there is any.");
   command.on_run([&salvage] { return run(salvage); });
+}
+
+void add_checkpoint(Command& varve) {
+  Command& command = varve.add_command("checkpoint", "Print the state in the log's checkpoint");
+  auto& look = command.state<LookCommand>();
+  add_directory(command, look.directory);
+  command.flag("--json", look.json, "Print one JSON object with the offset, size, time and state");
+  command.footer(
+      "A terminal shows control characters as text. Pipes and files get the exact bytes.");
+  add_key_file(command, look.cipher);
+  command.on_run([&look] { return run_checkpoint(look); });
+}
+
+void add_truncate(Command& varve) {
+  Command& command = varve.add_command("truncate", "Delete the newest records");
+  auto& truncate = command.state<TruncateCommand>();
+  add_directory(command, truncate.directory);
+  const Flag after = command.option("--after", "OFFSET|TIME", truncate.from, read_place_after,
+                                    "Delete the records after this offset or time");
+  command
+      .option("--from", "POSITION", truncate.from, read_trim_place,
+              "Delete the records from this offset or time on; -N deletes the last N records")
+      .excludes(after);
+  add_dry_run(command, truncate.dry_run);
+  add_json(command, truncate.json);
+  command.footer(
+      "Either --after or --from is required. Pins and named readers move back to the new end. "
+      "Stored values do not change.");
+  add_key_file(command, truncate.cipher);
+  command.on_run([&truncate] {
+    if (truncate.from) return run(truncate);
+    complain("--after or --from is required (see 'varve truncate --help')");
+    return Exit::usage;
+  });
 }
 
 void add_trim(Command& varve) {
@@ -206,16 +260,22 @@ void add_restore(Command& varve) {
   Command& command = varve.add_command("restore", "Verify a backup, copy it, and verify the copy");
   auto& copy = command.state<CopyCommand>();
   add_copy_arguments(command, copy, "Directory of the backup");
+  const Flag until = command.option(
+      "--until", "POSITION", copy.until, read_trim_place,
+      "Restore only the records before this offset or time; -N leaves out the last N records");
+  add_dry_run(command, copy.dry_run).needs(until);
+  add_key_file(command, copy.cipher);
   on_restore(command, copy);
 }
 
 }  // namespace
 
 std::vector<CommandEntry> log_commands() {
-  return {{"append", add_append},   {"read", add_read},       {"info", add_info},
-          {"stats", add_stats},     {"verify", add_verify},   {"dump", add_dump},
-          {"salvage", add_salvage}, {"trim", add_trim},       {"compact", add_compact},
-          {"backup", add_backup},   {"restore", add_restore}, {"pin", add_pin_commands}};
+  return {{"append", add_append},     {"read", add_read},       {"checkpoint", add_checkpoint},
+          {"info", add_info},         {"stats", add_stats},     {"verify", add_verify},
+          {"dump", add_dump},         {"salvage", add_salvage}, {"trim", add_trim},
+          {"truncate", add_truncate}, {"compact", add_compact}, {"backup", add_backup},
+          {"restore", add_restore},   {"pin", add_pin_commands}};
 }
 
 void add_bench_command(Command& varve) {

@@ -11,32 +11,21 @@ Offset visible_end(const Log& log, Visible visible) {
   return visible == Visible::appended ? log.end_offset() : log.high_watermark();
 }
 
-// Compaction and salvage leave offsets without records, so this counts records in a window that
-// doubles until it has enough of them.
+// Compaction and salvage leave offsets without records, so they must be counted.
 Result<Offset> offset_of_last(const Log& log, std::uint64_t records, Counting counting,
                               Visible visible) {
   const Offset start = log.start_offset();
   const Offset end = std::max(start, visible_end(log, visible));
   if (records == 0) return end;
   if (records >= end - start) return start;
-  for (std::uint64_t window = records;; window = std::min(2 * window, end - start)) {
-    const Offset from{end.value - window};
-    Reader counter = log.reader(from, {end, visible});
-    std::uint64_t found = 0;
-    while (counter.advance()) ++found;
-    if (const auto counted = counter.status(); !counted) {
-      if (counting == Counting::exact || counted.error() == Errc::unsupported_format)
-        return counted.error();
-      return from;
-    }
-    if (found < records && from > start) continue;
-    if (found <= records) return from;
-    Reader skipper = log.reader(from, {end, visible});
-    while (found-- > records && skipper.advance()) {
-    }
-    if (const auto skipped = skipper.status(); !skipped) return skipped.error();
-    return skipper.next_offset();
-  }
+  Reader counter = log.reader(end, {.visible = visible, .newest_first = true});
+  Offset first = end;
+  for (; records > 0 && counter.advance(); --records) first = counter.record().offset;
+  const Result<void> counted = counter.status();
+  if (counted) return records == 0 ? first : start;
+  if (counting == Counting::exact || counted.error() == Errc::unsupported_format)
+    return counted.error();
+  return std::max(start, first - records);
 }
 
 }  // namespace

@@ -37,6 +37,8 @@ class Printer {
   void report_uncommitted();
   Next wait_for_more();
   bool at_until() const { return until_offset_ && reader_.next_offset() >= *until_offset_; }
+  // The end of the offsets that were read.
+  Offset reached() const { return top_.value_or(reader_.next_offset()); }
 
   const Log& log_;
   const Offset from_;
@@ -45,6 +47,7 @@ class Printer {
   std::optional<Timestamp> from_time_{};  // until a record of it has come
   std::optional<Offset> until_offset_{};
   std::optional<Timestamp> until_time_{};
+  std::optional<Offset> top_{};  // where it begins to read newest first
   Reader reader_;
   Output output_{};
   std::unique_ptr<StopSignals> stop_{};
@@ -76,6 +79,16 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
       command_(command),
       until_offset_(until_offset(log, from, command)),
       reader_(log.reader(from, {until_offset_, visible_to(command)})) {
+  // An offset beyond the end is reported by the forward reader.
+  if (command.newest_first && from <= first_end_) {
+    top_ = std::min(*until_offset_,
+                    offset_of(log, End{}, Counting::exact, visible_to(command)).value());
+    const auto floor =
+        std::holds_alternative<Start>(command.from) ? std::nullopt : std::optional(from);
+    reader_ =
+        log.reader(*std::exchange(until_offset_, std::nullopt), {floor, visible_to(command), true});
+    return;
+  }
   if (const auto* time = std::get_if<Timestamp>(&command.from)) from_time_ = *time;
   if (command.until)
     if (const auto* time = std::get_if<Timestamp>(&*command.until)) until_time_ = *time;
@@ -93,7 +106,7 @@ Exit Printer::run() {
       next = wait_for_more();
     if (stop_ && stop_->requested()) next = Next::stop;
   }
-  if (exit_ == Exit::ok && reader_.next_offset() >= log_.end_offset()) complain_of_lost();
+  if (exit_ == Exit::ok && reached() >= (top_ ? first_end_ : log_.end_offset())) complain_of_lost();
   report_uncommitted();
   return output_.finish(exit_);
 }
@@ -139,7 +152,7 @@ void Printer::complain_of_lost() {
 
 // The other replicas may have committed them, and this may be the only copy that is left.
 void Printer::report_uncommitted() {
-  const Offset begin = reader_.next_offset();
+  const Offset begin = reached();
   Offset end = std::min(log_.end_offset(), command_.follow ? offset_max : first_end_);
   if (command_.until && std::holds_alternative<Offset>(*command_.until))
     end = std::min(end, std::get<Offset>(*command_.until));
@@ -158,8 +171,8 @@ Printer::Next Printer::wait_for_more() {
 }
 
 // The first record of that time or a later one among those that can be read.
-Offset find_readable(const Log& log, Timestamp time) {
-  Reader reader = log.reader(log.start_offset());
+Offset find_readable(const Log& log, Timestamp time, Offset from) {
+  Reader reader = log.reader(from);
   for (Offset before{};; before = reader.next_offset()) {
     for (const RecordView& record : reader)
       if (record.timestamp >= time) return record.offset;
@@ -167,20 +180,33 @@ Offset find_readable(const Log& log, Timestamp time) {
   }
 }
 
+// Reports an error, and raises `exit`. Nullopt: reading cannot go on.
+std::optional<Offset> resolve(const Log& log, const Place& place, Visible visible, Exit& exit) {
+  const Result<Offset> found = offset_of(log, place, Counting::estimate, visible);
+  if (found) return *found;
+  exit = worse(exit, fail(found.error()));
+  const auto* const time = std::get_if<Timestamp>(&place);
+  if (time == nullptr || found.error() != Errc::corrupt) return std::nullopt;
+  return find_readable(log, *time, log.start_offset());
+}
+
 }  // namespace
 
-Exit run(const ReadCommand& command) {
+Exit run(const ReadCommand& given) {
   Options reading = looking();
-  reading.cipher = command.cipher;
-  const Result<Log> log = Log::open(command.directory, std::move(reading));
+  reading.cipher = given.cipher;
+  const Result<Log> log = Log::open(given.directory, std::move(reading));
   if (!log) return fail(log.error());
-  Result<Offset> from = offset_of(*log, command.from, Counting::estimate, visible_to(command));
   Exit exit = Exit::ok;
-  if (!from) {
-    exit = fail(from.error());
-    const auto* const time = std::get_if<Timestamp>(&command.from);
-    if (time == nullptr || from.error() != Errc::corrupt) return exit;
-    from = find_readable(*log, *time);
+  const std::optional<Offset> from = resolve(*log, given.from, visible_to(given), exit);
+  if (!from) return exit;
+  ReadCommand command = given;
+  if (command.newest_first && command.until) {  // where it begins, so it must be known first
+    const std::optional<Offset> until = resolve(*log, *given.until, visible_to(given), exit);
+    if (!until) return exit;
+    // Timestamps need not be in order, and only those from `from` on count.
+    const auto* const time = std::get_if<Timestamp>(&*given.until);
+    command.until = time != nullptr && *until < *from ? find_readable(*log, *time, *from) : *until;
   }
   return worse(exit, Printer(*log, *from, command).run());
 }

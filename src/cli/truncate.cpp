@@ -1,0 +1,118 @@
+// varve truncate: deletes the newest records of a log.
+#include "truncate.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "broker_folder.hpp"
+#include "codecs.hpp"
+#include "commands.hpp"
+#include "deletion.hpp"
+#include "json.hpp"
+#include "place.hpp"
+#include "terminal.hpp"
+#include "varve/detail/base/dry_run.hpp"
+
+namespace varve::cli {
+namespace {
+
+// Timestamps need not be in order, and one from the future must not take older records with it.
+Result<void> check_none_older(const Log& log, Offset from, Timestamp time) {
+  Reader reader = log.reader(log.end_offset(), {.until = from, .newest_first = true});
+  for (const RecordView& record : reader) {
+    if (record.timestamp >= time) continue;
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("the time is ambiguous: the record at offset {} is later, but the one at {} is "
+                    "earlier; look at them with 'varve read --json', and give an offset",
+                    from.value, record.offset.value));
+  }
+  return reader.status();
+}
+
+// The records are only shown, so damage or a missing key does not stop their deletion.
+std::string times_of(const Log& log, OffsetRange offsets) {
+  Reader oldest = log.reader(offsets.begin, {.until = offsets.end});
+  Reader newest = log.reader(offsets.end, {.until = offsets.begin, .newest_first = true});
+  if (!oldest.advance() || !newest.advance()) return "";
+  return fmt::format(", with timestamps from {} to {}", to_text(oldest.record().timestamp),
+                     to_text(newest.record().timestamp));
+}
+
+Result<void> check_checkpoint_stays(const Log& log, Offset new_end) {
+  const auto checkpoint = log.last_checkpoint().value_or(std::nullopt);
+  if (!checkpoint || checkpoint->info().offset <= new_end) return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("cannot end the log at offset {}: its checkpoint includes the records "
+                           "below offset {}; use 'varve restore --until' with a backup whose "
+                           "checkpoint is older",
+                           new_end.value, checkpoint->info().offset.value));
+}
+
+}  // namespace
+
+Result<OffsetRange> plan_truncation(const Log& log, const Place& from) {
+  if (!log.recovery().lost.empty())  // of a read-only log: a writer was refused
+    return Error(Errc::corrupt, to_text(log.recovery().lost.front()));
+  const Result<Offset> begin = offset_of(log, from);
+  if (!begin) return begin.error();
+  Result<void> allowed = check_checkpoint_stays(log, *begin);
+  if (allowed) allowed = detail::check_truncate_suffix(log, *begin);
+  if (const auto* time = std::get_if<Timestamp>(&from); time != nullptr && allowed)
+    allowed = check_none_older(log, *begin, *time);
+  if (!allowed) return allowed.error();
+  return OffsetRange{*begin, log.end_offset()};
+}
+
+Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std::string& action,
+                                 bool dry_run) {
+  const auto pins = log.pins();
+  if (!pins) return pins.error();
+  announce(dry_run, fmt::format("{} from offset {} on: {} of {}{}", action, deleted.begin.value,
+                                deleted.size(), counted(deleted.end - log.start_offset(), "offset"),
+                                times_of(log, deleted)));
+  for (const NamedPin& pin : *pins)
+    if (pin.offset > deleted.begin)
+      announce(dry_run, fmt::format("move the pin or reader '{}' from offset {} back to {}",
+                                    pin.name, pin.offset.value, deleted.begin.value));
+  return {};
+}
+
+Options truncating(std::shared_ptr<const Cipher> cipher) {
+  Options options = looking();
+  options.access = Access::read_write;
+  options.cipher = std::move(cipher);
+  options.reuse_segments = false;  // so that the records are erased before the command ends
+  return options;
+}
+
+Result<void> truncate_and_close(Log& log, Offset new_end) {
+  const Result<void> truncated = log.truncate_suffix(new_end);
+  return truncated ? log.close() : truncated;
+}
+
+Exit run(const TruncateCommand& command) {
+  if (const auto allowed = refuse_broker_folder(command.directory); !allowed)
+    return fail(allowed.error());
+  Options options = truncating(command.cipher);
+  if (command.dry_run) options.access = Access::read_only;
+  Result<Log> log = Log::open(command.directory, std::move(options));
+  if (!log) return fail(log.error());
+  if (!command.dry_run) complain_of_torn(log->recovery());
+  const Result<OffsetRange> deleted = plan_truncation(*log, *command.from);
+  if (!deleted) return fail(deleted.error());
+  Result<void> done = announce_truncation(
+      *log, *deleted, "delete the records of " + command.directory.string(), command.dry_run);
+  if (done && !command.dry_run) done = truncate_and_close(*log, deleted->begin);
+  if (!done) return fail(done.error());
+  Output output;
+  if (command.json)
+    output.line(Json{{"dry_run", command.dry_run}, {"offsets", json_of(*deleted)}}.dump());
+  else
+    output.line(fmt::format("{} offsets [{}, {})", command.dry_run ? "would delete" : "deleted",
+                            deleted->begin.value, deleted->end.value));
+  return output.finish(Exit::ok);
+}
+
+}  // namespace varve::cli
