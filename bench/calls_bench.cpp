@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <random>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "peers/stores.hpp"
@@ -63,9 +64,10 @@ Log filled_log(const fs::path& directory, const Filling& how) {
   return log;
 }
 
-void scan_all(const Log& log, std::uint64_t value_bytes_wanted) {
+void scan_all(const Log& log, std::uint64_t value_bytes_wanted, bool newest_first = false) {
   std::uint64_t bytes = 0;
-  varve::Reader reader = log.reader(log.start_offset());
+  varve::Reader reader = log.reader(newest_first ? log.end_offset() : log.start_offset(),
+                                    {.newest_first = newest_first});
   for (const varve::RecordView& record : reader) {
     bytes += record.value.value().size();
     for (const varve::Header& header : record.headers)
@@ -76,7 +78,7 @@ void scan_all(const Log& log, std::uint64_t value_bytes_wanted) {
 }
 
 // The records have the same size with and without their two headers.
-void scan(Sample& sample, bool has_headers) {
+void scan(Sample& sample, bool has_headers, bool newest_first = false) {
   const Filling how{.records = scaled(600'000),
                     .bytes = has_headers ? value_bytes : value_bytes + 50,
                     .keys = 1'000'000,
@@ -84,7 +86,7 @@ void scan(Sample& sample, bool has_headers) {
   const Directory directory;
   const Log log = filled_log(directory.path(), how);
   scan_all(log, how.records * how.bytes);
-  sample.time_with_cpu(how.records, [&] { scan_all(log, how.records * how.bytes); });
+  sample.time_with_cpu(how.records, [&] { scan_all(log, how.records * how.bytes, newest_first); });
 }
 
 std::uint64_t searched_records() { return scaled(300'000); }
@@ -137,6 +139,31 @@ void reopen(Sample& sample) {
   append_once<Store>(directory.path(), payload, 0);
   repeat(sample, scaled(150),
          [&](std::uint64_t number) { append_once<Store>(directory.path(), payload, number + 1); });
+}
+
+// Four writers call `turn` at the same time. Locks belong to open files, so threads wait for each
+// other as processes do.
+template <class Turn>
+void compete(Sample& sample, const Turn& turn) {
+  constexpr std::uint64_t writers = 4;
+  const std::uint64_t turns = scaled(100);
+  sample.time_with_cpu(writers * turns, [&] {
+    std::array<std::jthread, writers> threads;
+    for (std::jthread& thread : threads)
+      thread = std::jthread([&] {
+        for (std::uint64_t number = 0; number < turns; ++number) turn(number);
+      });
+  });
+}
+
+void take_turns(Sample& sample) {
+  const Directory directory;
+  const Payload payload(value_bytes);
+  compete(sample, [&](std::uint64_t number) {
+    Log log = Log::open(directory.path(), {.open_timeout = std::chrono::minutes(1)}).value();
+    log.append(payload(number)).value();
+    log.close().value();
+  });
 }
 
 void create(Sample& sample) {
@@ -240,6 +267,16 @@ void open_sqlite(Sample& sample) {
   });
 }
 
+void take_turns_in_sqlite(Sample& sample) {
+  const Directory directory;
+  const fs::path file = directory / "log.db";
+  create_in_sqlite(file);
+  compete(sample, [&](std::uint64_t) {
+    Sqlite::run_once(
+        file, "PRAGMA busy_timeout = 60000; INSERT INTO log (value) VALUES (randomblob(100))");
+  });
+}
+
 void create_sqlite(Sample& sample) {
   const Directory directory;
   repeat(sample, scaled(100), [&](std::uint64_t number) {
@@ -262,6 +299,8 @@ void compact_rocksdb(Sample& sample) {
 const Registration samples([] {
   add("calls/scan/headers", [](Sample& sample) { scan(sample, true); });
   add("calls/scan/plain", [](Sample& sample) { scan(sample, false); });
+  add("calls/scan/newest_first", [](Sample& sample) { scan(sample, false, true); });
+  add("calls/turns/varve", take_turns);
   add("calls/find/varve", find_time);
   add("calls/open_read/varve", open_beside_writer);
   add("calls/commit/varve", commit_unsynced);
@@ -276,6 +315,7 @@ const Registration samples([] {
   add("calls/open_read/sqlite", open_sqlite);
   add("calls/commit/lmdb", update_in_lmdb);
   add("calls/reopen/lmdb", reopen<Lmdb>);
+  add("calls/turns/sqlite", take_turns_in_sqlite);
   add("calls/create/sqlite", create_sqlite);
   add("calls/truncate/lmdb", truncate_suffix<Lmdb>);
   add("calls/compact/rocksdb", compact_rocksdb);

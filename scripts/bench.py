@@ -3,6 +3,7 @@
 
 import argparse
 import datetime
+import json
 import os
 import shlex
 import shutil
@@ -35,6 +36,8 @@ def arguments(works: list[str]) -> argparse.Namespace:
                         help=f"update the sections of {MANUAL_PAGE.name} that were measured")
     parser.add_argument("--manual", action="store_true",
                         help="what the manual shows, unless --only or --rows selects")
+    parser.add_argument("--sections", nargs="+", metavar="TITLE",
+                        help=f"only what {MANUAL_PAGE.name} shows under these headings")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rows", nargs="+", metavar="TEXT", help="only rows with one of the texts")
     parser.add_argument("--megabytes", type=int, metavar="N", help="the size of a load_* sample")
@@ -50,6 +53,8 @@ def arguments(works: list[str]) -> argparse.Namespace:
         parser.error("--megabytes must be at least 1")
     if options.quick and options.write_docs:
         parser.error("the manual describes full samples; leave out --quick or --write-docs")
+    if options.sections and (options.manual or options.only or options.rows):
+        parser.error("--sections excludes --manual, --only and --rows")
     if is_whole_manual(options) and options.no_kafka:
         parser.error("the manual shows Kafka; leave out --no-kafka, or select works with --only")
     for flag, path in ("--varve", options.varve), ("--baseline", options.baseline):
@@ -62,8 +67,14 @@ def is_whole_manual(options: argparse.Namespace) -> bool:
     return options.manual and not options.only and not options.rows
 
 
+def named_blocks(options: argparse.Namespace) -> dict[str, manual.Block]:
+    return manual.blocks_of(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), options.sections or [])
+
+
 def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
     """Returns the part of the suite that the options ask for."""
+    if options.sections:
+        return manual.select(suite, named_blocks(options))
     if is_whole_manual(options):
         return manual.select(suite, manual.load(MANUAL_BLOCKS))
     names = [name for word in options.only or [] for name in suite.sets.get(word, [word])] or [
@@ -114,6 +125,8 @@ def command(options: argparse.Namespace) -> str:
         words.append("--quick")
     if options.manual:
         words.append("--manual")
+    if options.sections:
+        words += ["--sections", shlex.join(options.sections)]
     if options.only:
         words += ["--only", *options.only]
     if options.rows:
@@ -144,6 +157,7 @@ def main() -> int:
         return 0
     directory = Path(os.environ.get("VARVE_BENCH_DIR", ROOT / "build/bench/data"))
     directory.mkdir(parents=True, exist_ok=True)
+    manual.check_file_system(named_blocks(options), report.file_system(directory))
     if not options.quick and shutil.disk_usage(directory).free < DISK_BYTES_MIN:
         raise SystemExit(f"bench.py: {directory} needs {DISK_BYTES_MIN >> 30} GiB free")
 
@@ -161,6 +175,7 @@ def main() -> int:
     about = {
         "date": datetime.date.today().isoformat(),
         "command": command(options),
+        "version": json.loads((ROOT / "vcpkg.json").read_text())["version"],
         "rounds": rounds,
         "machine": report.machine(directory),
         "seconds": round(time.monotonic() - begin),
@@ -175,7 +190,7 @@ def main() -> int:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:
         sections = manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about,
-                                 partial=not is_whole_manual(options))
+                                 partial=not is_whole_manual(options), titles=options.sections)
         print(f"updated in {MANUAL_PAGE.name}: {'; '.join(sections)}")
     return 1 if failures else 0
 

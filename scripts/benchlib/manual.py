@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from . import timeline
-from .figures import Figures
+from .figures import Figure, Figures
 from .report import About
 from .targets import FIGURE, Suite, evaluate
 
@@ -32,6 +32,7 @@ class Block:
     axis: str = ""
     picture: str = ""
     interval_s: int = 0
+    file_system: str = ""
 
 
 def load(path: Path) -> dict[str, Block]:
@@ -78,10 +79,18 @@ def value_of(formula: str, figures: Figures) -> float:
     return value
 
 
+def spread_of(figure: Figure) -> float:
+    """Leaves out the lowest and the highest fifth, or more rounds would only widen the spread."""
+    outliers = len(figure.values) // 5
+    return Figure(sorted(figure.values)[outliers:len(figure.values) - outliers]).spread
+
+
+def is_stable(formula: str, figures: Figures) -> bool:
+    return all(spread_of(figures[name]) <= UNSTABLE_SPREAD for name in FIGURE.findall(formula))
+
+
 def cell_of(formula: str, figures: Figures) -> str:
-    value = rounded(value_of(formula, figures))
-    is_unstable = any(figures[name].spread > UNSTABLE_SPREAD for name in FIGURE.findall(formula))
-    return f"~{value}" if is_unstable else value
+    return rounded(value_of(formula, figures)) if is_stable(formula, figures) else "unstable"
 
 
 def table(head: list[str], rows: list[list[str]], figures: Figures) -> list[str]:
@@ -92,8 +101,11 @@ def table(head: list[str], rows: list[list[str]], figures: Figures) -> list[str]
 
 
 def chart(block: Block, figures: Figures) -> list[str]:
-    values = [value_of(formula, figures) for _, formula in block.rows]
-    labels = ", ".join(f'"{label}"' for label, _ in block.rows)
+    stable = [row for row in block.rows if is_stable(row[1], figures)]
+    if len(stable) < 2:
+        return []
+    values = [value_of(formula, figures) for _, formula in stable]
+    labels = ", ".join(f'"{label}"' for label, _ in stable)
     bars = ", ".join(rounded(value).replace(",", "") for value in values)
     return ["```mermaid", "xychart-beta horizontal", f'  title "{block.title}"',
             f"  x-axis [{labels}]", f'  y-axis "{block.axis}" 0 --> {math.ceil(max(values) * 1.1)}',
@@ -125,13 +137,28 @@ def blocks_by_section(text: str) -> dict[str, list[str]]:
     return sections
 
 
+def blocks_of(page: Path, blocks: dict[str, Block], titles: list[str]) -> dict[str, Block]:
+    """Returns the blocks under these headings of the page."""
+    sections = blocks_by_section(page.read_text(encoding="utf-8"))
+    if unknown := set(titles) - sections.keys():
+        raise Incomplete(f"there is no section '{min(unknown)}'; choose from {list(sections)}")
+    return {name: blocks[name] for title in titles for name in sections[title]}
+
+
+def check_file_system(blocks: dict[str, Block], found: str) -> None:
+    for name, block in blocks.items():
+        if block.file_system not in ("", found):
+            raise Incomplete(f"{name} needs {block.file_system}, but VARVE_BENCH_DIR is on {found}")
+
+
 def describe_run(about: About, names: set[str], figures: Figures) -> str:
-    """Returns the last three cells of a row of the block `method`."""
-    spreads = [figures[name].spread for name in names if len(figures[name].values) > 1]
+    """Returns the last four cells of a row of the block `method`."""
+    spreads = [spread_of(figures[name]) for name in names
+               if len(figures[name].values) > 1 and is_stable(name, figures)]
     spread = f"{statistics.median(spreads):.0%}, {max(spreads):.0%}" if spreads else "One sample"
     command = re.sub(r"(--varve|--baseline) /\S+", r"\1 FILE", about["command"])
     machine = about["machine"]
-    return (f"`{command}` | {machine['cpu']}, {machine['cores']} cores, "
+    return (f"`{command}` | {about['version']} | {machine['cpu']}, {machine['cores']} cores, "
             f"{machine['memory_gib']} GiB, {machine['file_system']} | {spread}")
 
 
@@ -144,25 +171,32 @@ def method(text: str, updated: list[str], run: str) -> list[str]:
     for title in blocks_by_section(text):
         if title in runs:
             rows.setdefault(runs[title], []).append(title)
-    return ["| Sections | Command | Machine | Samples differ by: typically, at most |",
-            "| --- | --- | --- | --- |",
+    return ["| Sections | Command | varve | Machine | Samples differ by: typically, at most |",
+            "| --- | --- | --- | --- | --- |",
             *(f"| {'; '.join(titles)} | {cells} |" for cells, titles in rows.items())]
 
 
 def update(
-    page: Path, blocks: dict[str, Block], figures: Figures, about: About, partial: bool = False
+    page: Path, blocks: dict[str, Block], figures: Figures, about: About, partial: bool = False,
+    titles: list[str] | None = None,
 ) -> list[str]:
     """Replaces all sections, or if `partial` those with all their figures. Returns their titles.
 
+    `titles` selects the sections instead, and is the only way to one with its own file system.
     A section never mixes runs. Raises Incomplete, and then changes nothing.
     """
     text = page.read_text(encoding="utf-8")
     if unmatched := {*blocks, "method"} ^ {match[2] for match in BLOCK.finditer(text)}:
         raise Incomplete(f"{page.name} and manual.toml differ in {', '.join(sorted(unmatched))}")
-    sections = {
-        title: names for title, names in blocks_by_section(text).items()
-        if not partial or figure_names({name: blocks[name] for name in names}) <= figures.keys()
-    }
+
+    def is_wanted(title: str, some: dict[str, Block]) -> bool:
+        if titles:
+            return title in titles
+        return (not any(block.file_system for block in some.values())
+                and (not partial or figure_names(some) <= figures.keys()))
+
+    sections = {title: names for title, names in blocks_by_section(text).items()
+                if is_wanted(title, {name: blocks[name] for name in names})}
     if not sections:
         raise Incomplete("the run did not measure all figures of any section")
     chosen = {name: blocks[name] for names in sections.values() for name in names}

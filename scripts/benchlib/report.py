@@ -71,21 +71,31 @@ def text_table(lines: list[Outcome]) -> str:
     )
 
 
+def file_system(directory: Path) -> str:
+    """Names the file system of the deepest mount point above the directory."""
+    mounts = [line.split()[:3] for line in Path("/proc/mounts").read_text().splitlines()]
+    above = [mount for mount in mounts if directory.resolve().is_relative_to(mount[1])]
+    kind = max(reversed(above), key=lambda mount: len(mount[1]))[2]
+    if kind != "ext4":
+        return kind
+    device = directory.stat().st_dev
+    name = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve().name
+    task = Path("/sys/fs/ext4", name, "journal_task").read_text().strip()
+    return "ext4 without a journal" if task == "<none>" else "ext4 with a journal"
+
+
 def machine(directory: Path) -> dict[str, Any]:
     def first(path: str, pattern: str) -> str:
         match = re.search(pattern, Path(path).read_text(), re.MULTILINE)
         return match.group(1) if match else "unknown"
 
-    # The deepest mount point above the directory.
-    mounts = [line.split()[1:3] for line in Path("/proc/mounts").read_text().splitlines()]
-    above = [mount for mount in mounts if directory.resolve().is_relative_to(mount[0])]
     memory_kib = int(first("/proc/meminfo", r"^MemTotal:\s*(\d+)"))
     return {
         "cpu": first("/proc/cpuinfo", r"^model name\s*:\s*(.*)$"),
         "cores": os.cpu_count(),
         "memory_gib": round(memory_kib / 2**20),
         "kernel": f"{os.uname().sysname} {os.uname().release}",
-        "file_system": max(above, key=lambda mount: len(mount[0]))[1],
+        "file_system": file_system(directory),
     }
 
 

@@ -14,7 +14,7 @@ manual = importlib.import_module("benchlib.manual")
 targets = importlib.import_module("benchlib.targets")
 Figure = importlib.import_module("benchlib.figures").Figure
 
-ABOUT = {"command": "./dev bench --manual",
+ABOUT = {"command": "./dev bench --manual", "version": "1.2.3",
          "machine": {"cpu": "test CPU", "cores": 2, "memory_gib": 4, "file_system": "ext4"}}
 
 
@@ -36,15 +36,26 @@ class BenchmarkPage(unittest.TestCase):
         manual.update(self.page, self.blocks, self.figures, ABOUT)
         after = self.page.read_text()
         self.assertIn("| Sequential reads, records/s | 2,000,000 | 2,000,000 |", after)
-        self.assertIn("bar [2000, 2000, 2000, 2000, 2000]", after)
+        self.assertIn("bar [2000, 2000, 2000, 2000]", after)
         self.assertIn("test CPU", after)
         self.assertEqual(manual.BLOCK.sub("", after), manual.BLOCK.sub("", self.before))
 
-    def test_a_figure_whose_samples_differ_widely_is_marked(self):
-        self.figures["scan/rocksdb/100:records_per_s"] = Figure([1e6, 2e6, 2.1e6])
+    def test_a_figure_whose_samples_differ_widely_is_left_out(self):
+        for name in "scan/rocksdb/100:records_per_s", "durable/lmdb/64:records_per_s":
+            self.figures[name] = Figure([1e6, 2e6, 2.1e6])
+        self.figures["scan/lmdb/100:records_per_s"] = Figure([1, 2e6, 2e6, 2.1e6, 9e6])
         manual.update(self.page, self.blocks, self.figures, ABOUT)
         after = self.page.read_text()
-        self.assertIn("| Sequential reads, records/s | 2,000,000 | ~2,000,000 | 2,000,000 |", after)
+        self.assertIn("| Sequential reads, records/s | 2,000,000 | unstable | 2,000,000 |", after)
+        self.assertIn('x-axis ["varve", "RocksDB", "SQLite"]', after)
+
+    def test_a_section_with_its_own_file_system_is_filled_only_by_name(self):
+        titles = ["On ext4 with a journal"]
+        self.assertNotIn(titles[0], manual.update(self.page, self.blocks, self.figures, ABOUT))
+        self.assertEqual(
+            manual.update(self.page, self.blocks, self.figures, ABOUT, titles=titles), titles)
+        with self.assertRaisesRegex(manual.Incomplete, "needs ext4 with a journal"):
+            manual.check_file_system(manual.blocks_of(self.page, self.blocks, titles), "xfs")
 
     def test_the_picture_shows_a_stall_in_one_sample(self):
         self.figures["wal/varve/paced:p99_7_ns"] = Figure([1.8e6, 90e6, 2.2e6])
@@ -73,7 +84,7 @@ class BenchmarkPage(unittest.TestCase):
         self.assertIn("| 1 thread, 128 B | varve | 7,000,000 |", after)
         self.assertIn("| Sequential reads, records/s | 2,000,000 |", after)
         self.assertIn(f"| {sections[0]} | `./dev bench --only wal scan --varve FILE` |", after)
-        self.assertRegex(after, r"; The log; Sustained writes; [^|]+ \| `./dev bench --manual` ")
+        self.assertRegex(after, r"; The log; Small changes[^|]+ \| `./dev bench --manual` ")
 
     def test_a_partial_run_without_a_whole_section_is_refused(self):
         with self.assertRaisesRegex(manual.Incomplete, "any section"):
