@@ -423,12 +423,19 @@ class Run {
   std::optional<Log> log_;
 };
 
-// Some bugs need a sequence of calls that only one seed in hundreds has. This takes about 20 s.
-TEST_CASE("model: many fixed combinations keep what the log acknowledged", "[model][log]") {
-  for (std::uint64_t seed = 1; seed <= 700; ++seed) {
+void run_seeds(std::uint64_t first, std::uint64_t last) {
+  for (std::uint64_t seed = first; seed <= last; ++seed) {
     CAPTURE(seed);
     Run(seed).run(300);
   }
+}
+
+// Some bugs need a sequence of calls that only one seed in hundreds has. The halves run in parallel.
+TEST_CASE("model: many fixed combinations keep what the log acknowledged", "[model][log]") {
+  run_seeds(1, 350);
+}
+TEST_CASE("model: many fixed combinations keep what the log acknowledged, part 2", "[model][log]") {
+  run_seeds(351, 700);
 }
 
 TEST_CASE("model: every combination of features keeps what the log acknowledged", "[model][log]") {
