@@ -272,8 +272,7 @@ void take_turns_in_sqlite(Sample& sample) {
   const fs::path file = directory / "log.db";
   create_in_sqlite(file);
   compete(sample, [&](std::uint64_t) {
-    Sqlite::run_once(
-        file, "PRAGMA busy_timeout = 60000; INSERT INTO log (value) VALUES (randomblob(100))");
+    Sqlite::run_once(file, "INSERT INTO log (value) VALUES (randomblob(100))");
   });
 }
 

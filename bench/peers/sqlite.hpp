@@ -47,12 +47,13 @@ class Sqlite {
   }
 
   // Opens a database, runs `sql` and closes it. For that the default rollback journal is faster.
+  // It waits up to a minute for other writers.
   static void run_once(const fs::path& file, const std::string& sql) {
     sqlite3* connection = nullptr;
     const int opened = sqlite3_open(file.c_str(), &connection);
     const std::unique_ptr<sqlite3, Delete> owner(connection);
     const std::string all = "PRAGMA synchronous = FULL; " + sql;
-    if (opened != SQLITE_OK ||
+    if (opened != SQLITE_OK || sqlite3_busy_timeout(connection, 60'000) != SQLITE_OK ||
         sqlite3_exec(connection, all.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
       fail(sqlite3_errmsg(connection));
   }
