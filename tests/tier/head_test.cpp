@@ -4,6 +4,7 @@
 #include "site.hpp"
 #include "stream/format/aborted_list.hpp"
 #include "stream/tiering/archive_head.hpp"
+#include "stream/tiering/log_comparison.hpp"
 
 namespace varve::test {
 namespace {
