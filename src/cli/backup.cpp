@@ -82,9 +82,7 @@ Result<SnapshotReport> restore_before(Offset end, const CopyCommand& command,
 }
 
 Exit run_restore_until(const CopyCommand& command) {
-  Options options = looking();
-  options.cipher = command.cipher;
-  const Result<Log> backup = Log::open(command.from, options);
+  const Result<Log> backup = Log::open(command.from, looking(command.cipher));
   if (!backup) return fail(backup.error());
   const Result<OffsetRange> left_out = plan_truncation(*backup, *command.until);
   if (!left_out) return fail(left_out.error());

@@ -38,9 +38,7 @@ Result<void> print_state(CheckpointReader& checkpoint, bool as_json, Output& out
 }  // namespace
 
 Exit run_checkpoint(const LookCommand& command) {
-  Options options = looking();
-  options.cipher = command.cipher;
-  const Result<Log> log = Log::open(command.directory, options);
+  const Result<Log> log = Log::open(command.directory, looking(command.cipher));
   if (!log) return fail(log.error());
   auto checkpoint = log->last_checkpoint();
   if (!checkpoint.has_value()) return fail(checkpoint.error());

@@ -1,5 +1,7 @@
 #include "codecs.hpp"
 
+#include <utility>
+
 #include "broker_tools.hpp"
 
 #ifdef VARVE_CLI_COMPRESS
@@ -33,9 +35,10 @@ Result<Compression> parse_compression(std::string_view text) {
 
 #endif
 
-Options looking() {
+Options looking(std::shared_ptr<const Cipher> cipher) {
   Options options;
   options.access = Access::read_only;
+  options.cipher = std::move(cipher);
   options.create = false;
   options.codecs = all_codecs();
   return options;

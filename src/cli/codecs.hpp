@@ -19,6 +19,6 @@ Result<Compression> parse_compression(std::string_view text);
 Result<std::shared_ptr<const Cipher>> load_cipher(std::string_view file);
 
 // Options to look at a log with, whatever it was compressed with.
-Options looking();
+Options looking(std::shared_ptr<const Cipher> cipher = nullptr);
 
 }  // namespace varve::cli

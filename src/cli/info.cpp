@@ -107,9 +107,7 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, const Result<
 }  // namespace
 
 Exit run_info(const LookCommand& command) {
-  Options options = looking();
-  options.cipher = command.cipher;
-  const Result<Log> log = Log::open(command.directory, options);
+  const Result<Log> log = Log::open(command.directory, looking(command.cipher));
   if (!log) return fail(log.error());
   const auto keys = log->key_names();
   if (!keys) return fail(keys.error());

@@ -193,9 +193,7 @@ std::optional<Offset> resolve(const Log& log, const Place& place, Visible visibl
 }  // namespace
 
 Exit run(const ReadCommand& given) {
-  Options reading = looking();
-  reading.cipher = given.cipher;
-  const Result<Log> log = Log::open(given.directory, std::move(reading));
+  const Result<Log> log = Log::open(given.directory, looking(given.cipher));
   if (!log) return fail(log.error());
   Exit exit = Exit::ok;
   const std::optional<Offset> from = resolve(*log, given.from, visible_to(given), exit);

@@ -117,8 +117,7 @@ void print(const Trimmed& trimmed, const TrimCommand& command, Output& output) {
 Exit run(const TrimCommand& command) {
   if (const auto allowed = refuse_broker_folder(command.directory); !allowed && !command.dry_run)
     return fail(allowed.error());
-  Options options = looking();
-  options.cipher = command.cipher;
+  Options options = looking(command.cipher);
   options.reuse_segments = false;  // so that the records are erased before the command ends
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   Result<Log> log = Log::open(command.directory, options);

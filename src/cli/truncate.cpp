@@ -80,9 +80,8 @@ Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std:
 }
 
 Options truncating(std::shared_ptr<const Cipher> cipher) {
-  Options options = looking();
+  Options options = looking(std::move(cipher));
   options.access = Access::read_write;
-  options.cipher = std::move(cipher);
   options.reuse_segments = false;  // so that the records are erased before the command ends
   return options;
 }

@@ -158,8 +158,7 @@ Exit preview_archive_push(const ArchiveCommand& command, const Log& log) {
 
 Exit run_archive_push(ArchiveCommand& command) {
   if (!refuse_broker_folder(command.directory)) command.pin.clear();  // its pins are the broker's
-  Options options = looking();
-  options.cipher = command.cipher;
+  Options options = looking(command.cipher);
   options.create = false;
   options.background = Background::manual;
   if ((command.roll || command.keep_bytes) && !command.dry_run) options.access = Access::read_write;
