@@ -10,7 +10,6 @@
 #include "stream/format/wire.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/compress/decompress.hpp"
-#include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -21,67 +20,52 @@ constexpr std::size_t crc_covers_from = 21;
 
 std::uint32_t batch_crc(Bytes batch) noexcept { return crc32c_of(batch.subspan(crc_covers_from)); }
 
-// Every batch passes these several times. gcc compiles load_be() and store_be() to loops.
-template <std::integral T>
-T reversed_bytes(T value) noexcept {
-  const auto bits = std::uint64_t{static_cast<std::make_unsigned_t<T>>(value)};
-  return static_cast<T>(__builtin_bswap64(bits) >> (64 - 8 * sizeof(T)));
-}
-template <std::integral T>
-T load_field(const std::byte* from) noexcept {
-  return reversed_bytes(detail::load_le<T>(from));
-}
-template <std::integral T>
-void store_field(std::byte* to, T value) noexcept {
-  detail::store_le(to, reversed_bytes(value));
-}
-
 }  // namespace
 
 std::optional<BatchHeader> parse_batch_header(Bytes in) noexcept {
   if (in.size() < BatchHeader::bytes || in[BatchHeader::magic_position] != std::byte{2})
     return std::nullopt;
   const std::byte* at = in.data();
-  const auto length = load_field<std::int32_t>(at + 8);
+  const auto length = load_be<std::int32_t>(at + 8);
   BatchHeader header;
   header.size = static_cast<std::size_t>(length) + BatchHeader::uncounted_bytes;
   if (length < 0 || header.size < BatchHeader::bytes || header.size > in.size())
     return std::nullopt;
-  header.base_offset = load_field<std::int64_t>(at);
-  header.leader_epoch = load_field<std::int32_t>(at + 12);
-  header.attributes = load_field<std::uint16_t>(at + 21);
-  header.last_offset_delta = load_field<std::int32_t>(at + 23);
-  header.base_timestamp = load_field<std::int64_t>(at + 27);
-  header.max_timestamp = load_field<std::int64_t>(at + 35);
-  header.producer = {load_field<std::int64_t>(at + 43), load_field<std::int16_t>(at + 51)};
-  header.base_sequence = load_field<std::int32_t>(at + 53);
-  header.count = load_field<std::int32_t>(at + 57);
+  header.base_offset = load_be<std::int64_t>(at);
+  header.leader_epoch = load_be<std::int32_t>(at + 12);
+  header.attributes = load_be<std::uint16_t>(at + 21);
+  header.last_offset_delta = load_be<std::int32_t>(at + 23);
+  header.base_timestamp = load_be<std::int64_t>(at + 27);
+  header.max_timestamp = load_be<std::int64_t>(at + 35);
+  header.producer = {load_be<std::int64_t>(at + 43), load_be<std::int16_t>(at + 51)};
+  header.base_sequence = load_be<std::int32_t>(at + 53);
+  header.count = load_be<std::int32_t>(at + 57);
   return header;
 }
 
 void seal_batch(std::span<std::byte> batch, const BatchHeader& header) noexcept {
   std::byte* at = batch.data();
   place_batch(at, header.base_offset, header.leader_epoch);
-  store_field(at + 8, static_cast<std::int32_t>(batch.size() - BatchHeader::uncounted_bytes));
+  store_be(at + 8, static_cast<std::int32_t>(batch.size() - BatchHeader::uncounted_bytes));
   at[BatchHeader::magic_position] = std::byte{2};
-  store_field(at + 21, static_cast<std::uint16_t>(header.attributes));
-  store_field(at + 23, header.last_offset_delta);
-  store_field(at + 27, header.base_timestamp);
-  store_field(at + 35, header.max_timestamp);
-  store_field(at + 43, header.producer.id);
-  store_field(at + 51, header.producer.epoch);
-  store_field(at + 53, header.base_sequence);
-  store_field(at + 57, header.count);
-  store_field(at + crc_position, batch_crc(batch));
+  store_be(at + 21, static_cast<std::uint16_t>(header.attributes));
+  store_be(at + 23, header.last_offset_delta);
+  store_be(at + 27, header.base_timestamp);
+  store_be(at + 35, header.max_timestamp);
+  store_be(at + 43, header.producer.id);
+  store_be(at + 51, header.producer.epoch);
+  store_be(at + 53, header.base_sequence);
+  store_be(at + 57, header.count);
+  store_be(at + crc_position, batch_crc(batch));
 }
 
 bool has_valid_crc(Bytes batch) noexcept {
-  return load_field<std::uint32_t>(batch.data() + crc_position) == batch_crc(batch);
+  return load_be<std::uint32_t>(batch.data() + crc_position) == batch_crc(batch);
 }
 
 void place_batch(std::byte* batch, std::int64_t base_offset, std::int32_t leader_epoch) noexcept {
-  store_field(batch, base_offset);
-  store_field(batch + 12, leader_epoch);
+  store_be(batch, base_offset);
+  store_be(batch + 12, leader_epoch);
 }
 
 std::shared_ptr<const Codec> kafka_codec(int id) {

@@ -9,23 +9,25 @@
 #include <type_traits>
 
 #include "stream/api/common.hpp"
+#include "varve/detail/base/endian.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::stream {
 
 template <std::integral T>
+T reversed_bytes(T value) noexcept {
+  const auto bits = std::uint64_t{static_cast<std::make_unsigned_t<T>>(value)};
+  return static_cast<T>(__builtin_bswap64(bits) >> (64 - 8 * sizeof(T)));
+}
+
+template <std::integral T>
 T load_be(const std::byte* from) noexcept {
-  std::uint64_t value = 0;
-  for (std::size_t i = 0; i < sizeof(T); ++i)
-    value = value << 8 | static_cast<std::uint64_t>(from[i]);
-  return static_cast<T>(value);
+  return reversed_bytes(detail::load_le<T>(from));
 }
 
 template <std::integral T>
 void store_be(std::byte* to, T value) noexcept {
-  const auto bits = std::uint64_t{static_cast<std::make_unsigned_t<T>>(value)};
-  for (std::size_t i = 0; i < sizeof(T); ++i)
-    to[i] = static_cast<std::byte>(bits >> (8 * (sizeof(T) - 1 - i)));
+  detail::store_le(to, reversed_bytes(value));
 }
 
 // The first byte of every stored value.
