@@ -41,7 +41,7 @@ def load(path: Path) -> dict[str, Block]:
         rows = [[cell.format(**names) for cell in row]
                 for names in entry.pop("each", [{}]) for row in entry["rows"]]
         if intervals := entry.pop("intervals", 0):
-            rows = [[label, *(f"{figure}_{at}_ns" for at in range(intervals))]
+            rows = [[label, f"{figure}_ns", *(f"{figure}_{at}_ns" for at in range(intervals))]
                     for label, figure in rows]
         blocks[name] = Block(**entry | {"rows": rows})
     return blocks
@@ -116,7 +116,7 @@ def picture(block: Block, figures: Figures) -> str:
     """Returns the SVG of a block whose figures are in ns."""
     series = {label: [[ns / 1e6 for ns in sample]
                       for sample in zip(*(figures[name].values for name in names))]
-              for label, *names in block.rows}
+              for label, _, *names in block.rows}
     return timeline.draw(block.title, block.axis, block.interval_s, series)
 
 
@@ -124,7 +124,9 @@ def lines_of(block: Block, figures: Figures) -> list[str]:
     if missing := figure_names({"": block}) - figures.keys():
         raise Incomplete(f"the run did not measure {min(missing)}")
     if block.picture:
-        return [f"![{block.title}]({block.picture})"]
+        if not all(is_stable(whole, figures) for _, whole, *_ in block.rows):
+            return []
+        return [f"![{block.title}]({block.picture})", "", "Each line is one sample."]
     return table(block.head, block.rows, figures) if block.head else chart(block, figures)
 
 
@@ -210,7 +212,9 @@ def update(
         return "\n".join([match[1], *lines[name], "", match[3]]) if name in lines else match[0]
 
     page.write_text(BLOCK.sub(filled, text), encoding="utf-8")
-    for block in chosen.values():
-        if block.picture:
+    for name, block in chosen.items():
+        if block.picture and lines[name]:
             page.with_name(block.picture).write_text(picture(block, figures), encoding="utf-8")
+        elif block.picture:
+            page.with_name(block.picture).unlink(missing_ok=True)
     return list(sections)

@@ -67,6 +67,14 @@ class BenchmarkPage(unittest.TestCase):
         self.assertEqual(len(samples), 9)
         self.assertEqual([heights.index(min(heights)) for heights in samples], [0, 7] + [0] * 7)
 
+    def test_the_picture_of_an_unstable_figure_is_removed(self):
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        self.assertIn("(latency.svg)", self.page.read_text())
+        self.figures["wal/okaywal/paced:p99_ns"] = Figure([1.8e6, 90e6, 2.2e6])
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        self.assertNotIn("latency.svg", self.page.read_text())
+        self.assertFalse(self.page.with_name("latency.svg").exists())
+
     def test_a_run_that_lacks_a_figure_changes_nothing(self):
         del self.figures["cluster/lag:p99_ms"]
         with self.assertRaisesRegex(manual.Incomplete, "cluster/lag:p99_ms"):
