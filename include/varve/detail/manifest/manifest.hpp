@@ -78,8 +78,12 @@ struct ManifestFacts {
   // A backup or a restored log that no writer has opened yet. That writer skips epochs.
   bool is_copy = false;
 
-  // The file of values exists, so its absence is damage.
+  // The file of values exists, so its absence is damage. The same for the file of pins.
   bool has_values = false;
+  bool has_pins = false;
+
+  // Tells the files that the last writer used from a copy of them. 0: unknown.
+  std::uint64_t stamp = 0;
 
   // What stands after the end of the last segment, and the files of those dropped, must go before
   // anything is done with the log: see truncate_suffix.hpp.
@@ -175,23 +179,19 @@ std::vector<std::byte> encode_manifest(const Manifest& manifest);
 // Errors: Errc::corrupt, Errc::unsupported_format.
 Result<Manifest> decode_manifest(Bytes file);
 
-// Layout (docs/internals/format.md): a fixed part, then epochs, segments, dropped segments and what
-// compacted ones replaced, then the check.
-inline constexpr std::size_t manifest_fixed_bytes = 120;
-// Only a replica with a compacted prefix has this version, and two more fields after the fixed part.
+// Layout (docs/internals/format.md): a head, then epochs, segments, dropped segments and what
+// compacted ones replaced, then the check. Each version has added fields to the end of the head.
+inline constexpr std::uint32_t manifest_version = 7;
 inline constexpr std::uint32_t manifest_prefix_version = 2;
-inline constexpr std::size_t manifest_prefix_bytes = 16;
-// Only a log with a checkpoint has this version. It has those two fields, and then the
-// checkpoint's.
 inline constexpr std::uint32_t manifest_checkpoint_version = 3;
-inline constexpr std::size_t manifest_checkpoint_at = manifest_fixed_bytes + manifest_prefix_bytes;
-inline constexpr std::size_t manifest_checkpoint_bytes = 40;
-// Only a log with a journal's lease has this version. The lease and the path follow the checkpoint.
 inline constexpr std::uint32_t manifest_journal_version = 4;
-// The directory holds a journal's ring, and no log; see journal/ring_format.hpp.
+// The directory holds a journal's ring, and no log; see replay/ring_format.hpp.
 inline constexpr std::uint32_t manifest_ring_version = 5;
-inline constexpr std::size_t manifest_lease_at = manifest_checkpoint_at + manifest_checkpoint_bytes;
-inline constexpr std::size_t manifest_path_at = manifest_lease_at + 12;
+inline constexpr std::size_t manifest_fixed_bytes = 120;
+inline constexpr std::size_t manifest_checkpoint_at = 136;
+inline constexpr std::size_t manifest_lease_at = 176;
+inline constexpr std::size_t manifest_stamp_at = 192;
+inline constexpr std::size_t manifest_path_at = 200;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;
 inline constexpr std::size_t manifest_dropped_bytes = 16;
@@ -202,9 +202,10 @@ inline constexpr std::uint32_t flag_salvaging = 2;
 inline constexpr std::uint32_t flag_replicated = 4;
 inline constexpr std::uint32_t flag_truncating = 8;
 inline constexpr std::uint32_t flag_encrypted = 16;
-inline constexpr std::uint32_t flag_checkpoint = 32;  // only in version 4
+inline constexpr std::uint32_t flag_checkpoint = 32;  // from version 4 on
 inline constexpr std::uint32_t flag_copy = 64;
 inline constexpr std::uint32_t flag_values = 128;
+inline constexpr std::uint32_t flag_pins = 256;
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -248,29 +249,30 @@ inline CheckpointMeta get_checkpoint(const std::byte* at) {
           load_le<std::uint64_t>(at + 32)};
 }
 
-// `at` is the start of the file, whose flags are stored already.
-inline void put_journal_mark(std::byte* at, const ManifestFacts& manifest) {
-  const Bytes path = bytes(manifest.journal.path);
-  if (manifest.checkpoint) store_le(at + 56, load_le<std::uint32_t>(at + 56) | flag_checkpoint);
-  store_le(at + 116, static_cast<std::uint32_t>(path.size()));
-  store_le(at + manifest_lease_at, manifest.journal.lease);
-  store_le(at + manifest_lease_at + 8, manifest.journal.renewals);
-  std::copy(path.begin(), path.end(), at + manifest_path_at);
+inline std::uint32_t flags_of(const ManifestFacts& facts) noexcept {
+  return (facts.clean ? flag_clean : 0u) | (facts.salvaging ? flag_salvaging : 0u) |
+         (facts.replicated ? flag_replicated : 0u) | (facts.truncating ? flag_truncating : 0u) |
+         (facts.encrypted ? flag_encrypted : 0u) | (facts.checkpoint ? flag_checkpoint : 0u) |
+         (facts.is_copy ? flag_copy : 0u) | (facts.has_values ? flag_values : 0u) |
+         (facts.has_pins ? flag_pins : 0u);
 }
 
-// The lowest version that can express the manifest, so that earlier releases open what they can.
-inline std::uint32_t manifest_version(const ManifestFacts& manifest) noexcept {
-  if (manifest.journal.lease != 0) return manifest_journal_version;
-  if (manifest.checkpoint) return manifest_checkpoint_version;
-  return manifest.has_prefix() ? manifest_prefix_version : format_version;
-}
-
-// The size of the fields before the epochs.
-constexpr std::size_t manifest_head_bytes(std::uint32_t version, std::size_t path_bytes) noexcept {
-  if (version == manifest_journal_version) return manifest_path_at + path_bytes;
-  if (version == manifest_checkpoint_version)
-    return manifest_checkpoint_at + manifest_checkpoint_bytes;
-  return manifest_fixed_bytes + (version == manifest_prefix_version ? manifest_prefix_bytes : 0);
+// The size of the head without the journal's path, which ends it. 0: no manifest has that version.
+constexpr std::size_t manifest_head_bytes(std::uint32_t version) noexcept {
+  switch (version) {
+    case format_version:
+      return manifest_fixed_bytes;
+    case manifest_prefix_version:
+      return manifest_checkpoint_at;
+    case manifest_checkpoint_version:
+      return manifest_lease_at;
+    case manifest_journal_version:
+      return manifest_lease_at + 12;
+    case manifest_version:
+      return manifest_path_at;
+    default:
+      return 0;
+  }
 }
 
 inline Error bad_manifest(const char* what) {
@@ -352,8 +354,8 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
                     [](const SegmentMeta& one) { return one.replaced.has_value(); }));
-  const std::size_t head =
-      manifest_head_bytes(manifest_version(manifest), manifest.journal.path.size());
+  const Bytes path = bytes(manifest.journal.path);
+  const std::size_t head = manifest_path_at + path.size();
   const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
@@ -361,19 +363,14 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   std::vector<std::byte> file(size);
   std::byte* at = file.data();
   store_le(at, manifest_magic);
-  store_le(at + 8, manifest_version(manifest));
+  store_le(at + 8, manifest_version);
   store_le(at + 12, static_cast<std::uint32_t>(size));
   store_le(at + 16, manifest.log.low);
   store_le(at + 24, manifest.log.high);
   store_le(at + 32, manifest.generation);
   store_le(at + 40, manifest.start_offset);
   store_le(at + 48, manifest.next_segment_id);
-  store_le(at + 56,
-           (manifest.clean ? flag_clean : 0u) | (manifest.salvaging ? flag_salvaging : 0u) |
-               (manifest.replicated ? flag_replicated : 0u) |
-               (manifest.encrypted ? flag_encrypted : 0u) | (manifest.is_copy ? flag_copy : 0u) |
-               (manifest.has_values ? flag_values : 0u) |
-               (manifest.truncating ? flag_truncating : 0u));
+  store_le(at + 56, flags_of(manifest));
   store_le(at + 58, compared_segments(manifest));
   store_le(at + 60, static_cast<std::uint32_t>(manifest.epochs.size()));
   store_le(at + 64, static_cast<std::uint32_t>(manifest.segments.size()));
@@ -384,12 +381,16 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   store_le(at + 96, manifest.append_time_ms);
   store_le(at + 104, manifest.cleaned_offset);
   store_le(at + 112, static_cast<std::uint32_t>(compacted));
+  store_le(at + 116, static_cast<std::uint32_t>(path.size()));
   if (manifest.has_prefix()) {
     store_le(at + manifest_fixed_bytes, manifest.prefix_sequence);
     store_le(at + manifest_fixed_bytes + 8, manifest.prefix_offset);
   }
   if (manifest.checkpoint) put_checkpoint(at + manifest_checkpoint_at, *manifest.checkpoint);
-  if (manifest.journal.lease != 0) put_journal_mark(at, manifest);
+  store_le(at + manifest_lease_at, manifest.journal.lease);
+  store_le(at + manifest_lease_at + 8, manifest.journal.renewals);
+  store_le(at + manifest_stamp_at, manifest.stamp);
+  std::ranges::copy(path, at + manifest_path_at);
   at += head;
   for (const EpochStart& epoch : manifest.epochs) {
     store_le(at, epoch.epoch);
@@ -417,27 +418,69 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   return file;
 }
 
+inline ManifestFacts get_head(Bytes head) {
+  const std::byte* const at = head.data();
+  const auto version = load_le<std::uint32_t>(at + 8);
+  const auto flags = load_le<std::uint32_t>(at + 56);
+  ManifestFacts facts;
+  facts.log = {load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)};
+  facts.generation = load_le<std::uint64_t>(at + 32);
+  facts.start_offset = load_le<std::uint64_t>(at + 40);
+  facts.next_segment_id = load_le<std::uint64_t>(at + 48);
+  facts.clean = (flags & flag_clean) != 0;
+  facts.salvaging = (flags & flag_salvaging) != 0;
+  facts.replicated = (flags & flag_replicated) != 0;
+  facts.encrypted = (flags & flag_encrypted) != 0;
+  facts.is_copy = (flags & flag_copy) != 0;
+  facts.has_values = (flags & flag_values) != 0;
+  facts.has_pins = (flags & flag_pins) != 0;
+  facts.truncating = (flags & flag_truncating) != 0;
+  facts.next_offset = load_le<std::uint64_t>(at + 72);
+  facts.next_sequence = load_le<std::uint64_t>(at + 80);
+  facts.next_position = load_le<std::uint64_t>(at + 88);
+  facts.append_time_ms = load_le<std::int64_t>(at + 96);
+  facts.cleaned_offset = load_le<std::uint64_t>(at + 104);
+  if (version >= manifest_prefix_version) {
+    facts.prefix_sequence = load_le<std::uint64_t>(at + manifest_fixed_bytes);
+    facts.prefix_offset = load_le<std::uint64_t>(at + manifest_fixed_bytes + 8);
+  }
+  const bool has_journal = version >= manifest_journal_version;
+  if (version == manifest_checkpoint_version || (has_journal && (flags & flag_checkpoint) != 0))
+    facts.checkpoint = get_checkpoint(at + manifest_checkpoint_at);
+  if (has_journal)
+    facts.journal = {load_le<std::uint64_t>(at + manifest_lease_at),
+                     std::string(text(head.subspan(manifest_head_bytes(version)))),
+                     load_le<std::uint32_t>(at + manifest_lease_at + 8)};
+  if (version >= manifest_version) facts.stamp = load_le<std::uint64_t>(at + manifest_stamp_at);
+  return facts;
+}
+
+// Whether the bytes are undamaged, whatever their version.
+inline bool is_whole_manifest(Bytes file) noexcept {
+  if (file.size() < manifest_fixed_bytes + manifest_check_bytes) return false;
+  const Bytes checked = file.first(file.size() - manifest_check_bytes);
+  return load_le<std::uint64_t>(file.data()) == manifest_magic &&
+         checksum(checked) == load_le<std::uint64_t>(file.data() + checked.size());
+}
+
 inline Result<Manifest> decode_manifest(Bytes file) {
   const std::byte* at = file.data();
   if (file.size() < manifest_fixed_bytes + manifest_check_bytes ||
       load_le<std::uint64_t>(at) != manifest_magic)
     return bad_manifest("not a manifest");
-  if (checksum(file.first(file.size() - manifest_check_bytes)) !=
-      load_le<std::uint64_t>(at + file.size() - manifest_check_bytes))
-    return bad_manifest("checksum mismatch");
-  const auto flags = load_le<std::uint32_t>(at + 56);
+  if (!is_whole_manifest(file)) return bad_manifest("checksum mismatch");
   const auto version = load_le<std::uint32_t>(at + 8);
   if (version == manifest_ring_version)
     return Error(Errc::unsupported_format,
                  "MANIFEST: this is a journal, not a log; open the logs that use it");
-  const bool has_journal = version == manifest_journal_version;
-  const bool has_checkpoint =
-      version == manifest_checkpoint_version || (has_journal && (flags & flag_checkpoint) != 0);
-  const bool has_prefix = has_journal || has_checkpoint ||
-                          (version == manifest_prefix_version && (flags & flag_replicated) != 0);
-  if (!has_prefix) VARVE_TRY(check_version(file, "MANIFEST", "format"));
-  const std::size_t head = manifest_head_bytes(
-      version, std::min<std::size_t>(load_le<std::uint32_t>(at + 116), file.size()));
+  std::size_t head = manifest_head_bytes(version);
+  if (head == 0)
+    return Error(Errc::unsupported_format, "MANIFEST: format version " + std::to_string(version) +
+                                               ", this varve reads up to " +
+                                               std::to_string(manifest_version) +
+                                               "; upgrade varve");
+  if (version >= manifest_journal_version)
+    head += std::min<std::size_t>(load_le<std::uint32_t>(at + 116), file.size());
   if (load_le<std::uint32_t>(at + 12) != file.size())
     return bad_manifest("the recorded size does not match the file size");
 
@@ -451,32 +494,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
                          compacted * std::uint64_t{manifest_replaced_bytes})
     return bad_manifest("the entry counts do not match the file size");
 
-  Manifest manifest;
-  manifest.log = {load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)};
-  manifest.generation = load_le<std::uint64_t>(at + 32);
-  manifest.start_offset = load_le<std::uint64_t>(at + 40);
-  manifest.next_segment_id = load_le<std::uint64_t>(at + 48);
-  manifest.clean = (flags & flag_clean) != 0;
-  manifest.salvaging = (flags & flag_salvaging) != 0;
-  manifest.replicated = (flags & flag_replicated) != 0;
-  manifest.encrypted = (flags & flag_encrypted) != 0;
-  manifest.is_copy = (flags & flag_copy) != 0;
-  manifest.has_values = (flags & flag_values) != 0;
-  manifest.truncating = (flags & flag_truncating) != 0;
-  manifest.next_offset = load_le<std::uint64_t>(at + 72);
-  manifest.next_sequence = load_le<std::uint64_t>(at + 80);
-  manifest.next_position = load_le<std::uint64_t>(at + 88);
-  manifest.append_time_ms = load_le<std::int64_t>(at + 96);
-  manifest.cleaned_offset = load_le<std::uint64_t>(at + 104);
-  if (has_prefix) {
-    manifest.prefix_sequence = load_le<std::uint64_t>(at + manifest_fixed_bytes);
-    manifest.prefix_offset = load_le<std::uint64_t>(at + manifest_fixed_bytes + 8);
-  }
-  if (has_checkpoint) manifest.checkpoint = get_checkpoint(at + manifest_checkpoint_at);
-  if (has_journal)
-    manifest.journal = {load_le<std::uint64_t>(at + manifest_lease_at),
-                        std::string(text(file.first(head).subspan(manifest_path_at))),
-                        load_le<std::uint32_t>(at + manifest_lease_at + 8)};
+  Manifest manifest{get_head(file.first(head))};
   at += head;
   for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
     manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});
@@ -496,7 +514,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
                                  load_le<std::uint64_t>(at + 24)};
     ++segment;
   }
-  manifest.compared_offset = compared_offset(manifest, flags >> 16U);
+  manifest.compared_offset = compared_offset(manifest, load_le<std::uint16_t>(file.data() + 58));
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   return manifest;
 }

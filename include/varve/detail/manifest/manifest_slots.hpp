@@ -32,14 +32,6 @@ inline std::uint64_t manifest_room(const ManifestFacts& facts, std::size_t segme
                      manifest_dropped_bytes * facts.dropped.size());
 }
 
-// Whether the bytes are an undamaged manifest or pointer of any version.
-inline bool is_whole_manifest(Bytes file) noexcept {
-  if (file.size() < manifest_fixed_bytes + manifest_check_bytes) return false;
-  const Bytes checked = file.first(file.size() - manifest_check_bytes);
-  return load_le<std::uint64_t>(file.data()) == manifest_magic &&
-         checksum(checked) == load_le<std::uint64_t>(file.data() + checked.size());
-}
-
 inline std::uint64_t generation_of(Bytes whole) noexcept {
   return load_le<std::uint64_t>(whole.data() + 32);
 }
