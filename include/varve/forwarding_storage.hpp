@@ -94,6 +94,8 @@ class ForwardingStorage : public StorageBackend {
     return inner_->lock_reader(name);
   }
   Result<std::unique_ptr<WriterTurn>> queue_for_lock() override { return inner_->queue_for_lock(); }
+  std::uint64_t stamp() const override { return inner_->stamp(); }
+  std::uint64_t renew_stamp() override { return inner_->renew_stamp(); }
 
  private:
   std::shared_ptr<StorageBackend> inner_;

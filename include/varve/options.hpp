@@ -329,6 +329,11 @@ struct Options {
   // Log continue at the oldest record that is left, and count the others in Reader::dropped; a
   // read-only log sets the option for that. A replicated log refuses it with Errc::invalid_argument.
   bool drop_oldest = false;
+
+  // With `unique`, a new log begins at a random epoch, and a writer skips epochs if it finds that
+  // the files are a copy, whatever tool has made it. With `next`, a new log begins at epoch 1 and
+  // nothing is skipped, so (epoch, offset) can repeat. A replicator chooses the epochs of its log.
+  CopyEpoch epoch = CopyEpoch::unique;
 };
 
 struct AppendOptions {

@@ -14,15 +14,6 @@
 
 namespace varve::inline v0 {
 
-// The epoch that a copy gives to new records.
-enum class CopyEpoch : std::uint8_t {
-  // Its first writer skips a large random number of epochs. So (epoch, offset) tells its records
-  // from those that the original, or another copy, has stored at the same offsets.
-  unique,
-  // The original's plus 1. For a program that identifies records by other means, as a broker does.
-  next,
-};
-
 struct SnapshotOptions {
   // Hard-link sealed segments and the checkpoint instead of copying them, if the storage can. That
   // takes no space, but both names stand for the same bytes, so damage to one is damage to both.

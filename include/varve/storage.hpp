@@ -305,6 +305,16 @@ class StorageBackend {
   // result is destroyed before the storage. The default is null: waiting writers get the lock in no
   // particular order.
   virtual Result<std::unique_ptr<WriterTurn>> queue_for_lock() { return nullptr; }
+
+  // Returns a number that tells these files from a copy of them, or 0 if there is none. It stays the
+  // same when the folder is renamed or the machine restarts. A copy has another one, also if it has
+  // overwritten the files since renew_stamp(). The manifest stores it, and a writer that finds
+  // another one skips epochs. With the default, only snapshot() and restore() make known copies.
+  virtual std::uint64_t stamp() const { return 0; }
+
+  // Replaces the stamp, if there is room for that, and returns stamp(). A writer calls it under
+  // lock(), before its first change. It need not be durable: losing it only costs epochs.
+  virtual std::uint64_t renew_stamp() { return stamp(); }
 };
 
 }  // namespace varve::inline v0

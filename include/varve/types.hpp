@@ -146,11 +146,20 @@ struct Position {
 
 // Identifies a record together with its offset. The epoch rises whenever offsets may be assigned
 // again: after a crash, a suffix truncation or a change of leader, and by a large random step in a
-// backup or restored log. A record keeps its epoch in every copy.
+// copy of the log. A new log begins at a random one. A record keeps its epoch in every copy.
 struct Epoch {
   std::uint32_t value = 0;
 
   friend constexpr auto operator<=>(Epoch, Epoch) = default;
+};
+
+// The epoch that a copy gives to new records.
+enum class CopyEpoch : std::uint8_t {
+  // Its first writer skips a large random number of epochs. So (epoch, offset) tells its records
+  // from those that the original, or another copy, has stored at the same offsets.
+  unique,
+  // No epoch is skipped. For a program that identifies records by other means, as a broker does.
+  next,
 };
 
 // Wall-clock time in milliseconds since 1970-01-01T00:00:00Z.

@@ -5,6 +5,7 @@ Usage: fault_readers.py outbox|worker_pool PROGRAM QUEUE_PROGRAM
 """
 
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -155,7 +156,8 @@ def outbox_damage(outbox: str, _: str, directory: Path) -> None:
     log = directory / "log"
     finish(outbox, log, "place", "300")
     copy = shutil.copytree(log, directory / "copy")
-    assert lines_of(outbox, copy, "relay", "1") == ["0 1 id=1-0"]
+    (first,) = lines_of(outbox, copy, "relay", "1")
+    assert re.fullmatch(r"0 1 id=[1-9][0-9]*-0", first)
     damage(log, lambda data: 8000)
     delivered: list[int] = []
     for _start in range(2):

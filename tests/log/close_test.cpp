@@ -29,13 +29,14 @@ TEST_CASE("close: makes everything durable, and the next opening clean", "[log][
   fill_segments(log, 3);
   REQUIRE(append_text(log, "last"));
   const auto values = read_values(log, {0});
+  const Epoch epoch = log.epoch();
   REQUIRE(log.close());
   CHECK(log.durable_offset() == log.end_offset());
   REQUIRE(storage->cut_power({.seed = 1, .keep = 0.0}));
   log = open_log(storage);
   CHECK(log.recovery().clean);
   CHECK(log.recovery().records_scanned == 0);
-  CHECK(log.epoch() == Epoch{1});
+  CHECK(log.epoch() == epoch);
   CHECK(read_values(log, {0}) == values);
 }
 

@@ -556,6 +556,7 @@ TEST_CASE("compaction: what it replaces while a log is verified is no damage", "
 TEST_CASE("compaction: records keep their epochs", "[compaction]") {
   Compacting bench;
   REQUIRE(put(*bench.log, "a", "1"));
+  const std::uint32_t first = bench.log->epoch().value;
   const Files files = copy_files(*bench.storage);  // as if it was killed
   bench.log.reset();
   bench.storage = std::make_shared<FaultyStorage>(memory_with(files));
@@ -567,7 +568,7 @@ TEST_CASE("compaction: records keep their epochs", "[compaction]") {
   Reader reader = bench.log->reader({0});
   for (const RecordView& record : reader)
     if (text(*record.key) != "filling") epochs.push_back(record.epoch.value);
-  CHECK(epochs == std::vector<std::uint32_t>{1, 2});
+  CHECK(epochs == std::vector<std::uint32_t>{first, first + 1});
 }
 
 }  // namespace

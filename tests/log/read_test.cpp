@@ -320,10 +320,11 @@ TEST_CASE("read: a record has nothing of the one before it", "[log][read]") {
 TEST_CASE("read: records carry the epoch that they were written in", "[log][read]") {
   const auto storage = make_memory_storage();
   Log log = open_log(storage);
-  CHECK(log.epoch() == Epoch{1});
+  const Epoch first = log.epoch();
+  CHECK(first != Epoch{});
   REQUIRE(append_text(log, "x"));
   Reader reader = log.reader({0});
-  CHECK(reader.next().value()->epoch == Epoch{1});
+  CHECK(reader.next().value()->epoch == first);
 }
 
 TEST_CASE("read: a file that is cut short under a reader is an error, not empty records",

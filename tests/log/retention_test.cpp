@@ -550,16 +550,18 @@ TEST_CASE("truncate: the segment that was written to goes as soon as it is seale
 
 TEST_CASE("truncate: the manifest forgets epochs with their records", "[log][truncate]") {
   Files files;
+  Epoch first;
   for (std::uint64_t crash = 0; crash < 30; ++crash) {
     const auto storage = crash == 0 ? make_memory_storage() : memory_with(files);
     Log log = open_log(storage);
+    if (crash == 0) first = log.epoch();
     REQUIRE(append_text(log, "x", {Ack::disk}));
     files = copy_files(*storage);
   }
   const auto storage = memory_with(files);
   Log log = open_log(storage);
   REQUIRE(log.truncate_prefix(log.end_offset()));
-  CHECK(log.epoch() == Epoch{31});
+  CHECK(log.epoch().value == first.value + 30);
   CHECK(detail::load_manifest(*storage).value().value().epochs.size() == 1);
 }
 

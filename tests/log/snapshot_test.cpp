@@ -212,7 +212,7 @@ TEST_CASE("snapshot: keeps epochs, times, and the log's identity", "[log][snapsh
   REQUIRE(snapshot(*storage, *to));
   const Log log = open_log(storage, read_only());
   const Log copy = open_log(to, read_only());
-  REQUIRE(log.epoch().value >= 4);
+  REQUIRE(log.epoch().value >= log.read({0}).value().epoch.value + 3);
   CHECK(copy.epoch().value == log.epoch().value + 1);  // what both append from here on differs
   Reader theirs = copy.reader({0});
   for (const RecordView& record : log.reader({0})) {
@@ -629,7 +629,7 @@ TEST_CASE("restore: CopyEpoch::next skips no epoch", "[log][snapshot]") {
 
 TEST_CASE("restore: the epochs last for 100,000 copies of copies", "[log][snapshot]") {
   SettableEnvironment environment;
-  std::uint32_t epoch = 1;
+  std::uint32_t epoch = 1U << 29U;  // above that of any new log
   bool rises = true;
   for (int copy = 0; copy < 100'000; ++copy) {
     const std::uint32_t next = detail::epoch_of_copy(epoch, environment.random());

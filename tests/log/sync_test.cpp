@@ -45,13 +45,14 @@ TEST_CASE("sync: without anything new it costs no flush", "[log][sync]") {
 TEST_CASE("sync: what is not synced may be lost with the power, what is is not", "[log][sync]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage);
+  const Epoch first = log.epoch();
   REQUIRE(append_text(log, "kept"));
   REQUIRE(log.sync());
   REQUIRE(append_text(log, "lost"));
   REQUIRE(storage->cut_power({.seed = 1, .keep = 0.0}));
   log = open_log(storage);
   CHECK(read_values(log, {0}) == std::vector<std::string>{"kept"});
-  CHECK(log.epoch() == Epoch{2});
+  CHECK(log.epoch().value == first.value + 1);
 }
 
 TEST_CASE("sync: what is appended while a flush is under way is not durable by it", "[log][sync]") {

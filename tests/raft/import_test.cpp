@@ -43,7 +43,8 @@ TEST_CASE("import: values are kept, and a named reader resumes on any member", "
   }
   const Log& first = *machines[0].log;
   CHECK(load_value(first, "schema").value() == "7");
-  CHECK((first.epoch().value > 1'000'000) == is_backup);
+  CHECK(first.epoch().value >
+        Log::open(source, {.access = Access::read_only}).value().epoch().value + 100'000);
   CHECK(first.pins().value().size() == 2);
   CHECK(!first.find_pin("worker").value());
   REQUIRE(comes_true([&] { return has(machines[1], {2}); }));

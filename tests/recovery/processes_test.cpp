@@ -271,7 +271,7 @@ TEST_CASE("processes: a reader follows a live writer across rolls, closes and de
     REQUIRE(heir.run(Command::What::append, 100) == end + 100);
     end += 100;
     REQUIRE(follow(reader, end) == "");
-    CHECK(log.epoch().value > 1);
+    CHECK(log.epoch() > log.read({0}).value().epoch);
     REQUIRE(heir.run(Command::What::sync) == end);
     CHECK(log.wait({end - 1}, Ack::disk, 20s));
     const Offset durable = log.durable_offset();

@@ -31,7 +31,7 @@ enum class FileRole : std::uint8_t {
 
 inline FileRole role_of(std::string_view name) {
   for (const char* small :
-       {"LOCK", "MANIFEST", "MANIFEST.spare", "PINS", "VALUES", "READERS", "REPLICA"})
+       {"LOCK", "MANIFEST", "MANIFEST.spare", "PINS", "VALUES", "READERS", "REPLICA", ".stamp"})
     if (name == small) return FileRole::small;
   if (name == "spare.log" || name == "CHECKPOINT.spare") return FileRole::reserve;
   // An unfinished pin may be another process's, so it stays until its name is created again.

@@ -13,12 +13,12 @@ namespace varve::inline v0::raft {
 // `destination`. Offsets, timestamps, epochs, encoded batches, named pins, values and the checkpoint
 // are kept, and no codec or key is needed. The positions of named readers become those of the group,
 // and no longer expire. The replica is the only member of a new group, and takes the address of the
-// node that opens it. Other replicas then join as usual.
+// node that opens it. Other replicas then join as usual. Like a restored log, it skips epochs.
 //
 // `source` is only read, and is locked meanwhile. `destination` must not exist, but its parent
 // must. The replica is built in `destination` + ".importing" and renamed when it is durable, so
 // after a crash either `destination` is complete or the call can be repeated. Of `options`, only
-// segment_bytes, index_interval_bytes, file_mode, environment, logger and cipher are used.
+// segment_bytes, index_interval_bytes, file_mode, environment, logger, cipher and epoch are used.
 // Encrypted data is copied as it is.
 //
 // Errors: EEXIST, Errc::locked, Errc::not_a_log, Errc::invalid_argument (`source` is a replica, or

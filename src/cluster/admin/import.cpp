@@ -175,7 +175,8 @@ class Staging {
     VARVE_TRY(fill(table));
     VARVE_TRY(table.close());
     const fs::path staging = directory_ / staging_folder;
-    VARVE_TRY(raft::import_log(staging / plain_folder, staging / folder));
+    VARVE_TRY(
+        raft::import_log(staging / plain_folder, staging / folder, {.epoch = CopyEpoch::next}));
     return staged_.volume->remove(plain_folder);
   }
 

@@ -368,6 +368,18 @@ std::chrono::nanoseconds change_time(const struct stat& status) noexcept {
          std::chrono::nanoseconds(status.st_ctim.tv_nsec);
 }
 
+std::optional<std::chrono::nanoseconds> creation_time([[maybe_unused]] int directory,
+                                                      [[maybe_unused]] const char* name) noexcept {
+#ifdef STATX_BTIME
+  struct statx file {};
+  if (::statx(directory, name, AT_SYMLINK_NOFOLLOW, STATX_BTIME, &file) == 0 &&
+      (file.stx_mask & STATX_BTIME) != 0 && file.stx_btime.tv_sec != 0)
+    return std::chrono::seconds(file.stx_btime.tv_sec) +
+           std::chrono::nanoseconds(file.stx_btime.tv_nsec);
+#endif
+  return std::nullopt;
+}
+
 void replace_descriptor(int from, int to) noexcept { (void)::dup3(from, to, O_CLOEXEC); }
 
 void* map_to_keep_locks(int fd) noexcept {

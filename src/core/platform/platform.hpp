@@ -108,6 +108,9 @@ std::optional<bool> has_fast_commit(int fd) noexcept;
 
 std::chrono::nanoseconds change_time(const struct stat& status) noexcept;
 
+// Of `name` in the directory. Nullopt: the file system does not store it, or does not tell.
+std::optional<std::chrono::nanoseconds> creation_time(int directory, const char* name) noexcept;
+
 // dup2(2) with close-on-exec, for a child between fork and exec.
 void replace_descriptor(int from, int to) noexcept;
 

@@ -201,6 +201,11 @@ std::chrono::nanoseconds change_time(const struct stat& status) noexcept {
   return std::chrono::seconds(status.st_ctime);
 }
 
+std::optional<std::chrono::nanoseconds> creation_time(int /*directory*/,
+                                                      const char* /*name*/) noexcept {
+  return std::nullopt;
+}
+
 void replace_descriptor(int from, int to) noexcept {
   if (::dup2(from, to) >= 0) (void)::fcntl(to, F_SETFD, FD_CLOEXEC);
 }

@@ -10,9 +10,9 @@
 
 namespace varve::inline v0::detail {
 
-Epoch epoch_to_continue(const Log& source, Environment* environment) {
-  if (!LogAccess::impl(source).core->current.facts()->is_copy) return source.epoch();
-  return {epoch_of_copy(source.epoch().value, random_bits(environment))};
+Epoch epoch_to_continue(const Log& source, const Options& options) {
+  if (options.epoch == CopyEpoch::next) return source.epoch();
+  return {epoch_of_copy(source.epoch().value, random_bits(options.environment.get()))};
 }
 
 Result<bool> is_reader_position(const Log& source, std::string_view name) {

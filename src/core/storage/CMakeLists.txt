@@ -4,6 +4,7 @@ target_sources(
   faulty_storage.cpp
   file_access.cpp
   file_lock.cpp
+  file_stamp.cpp
   held_locks.cpp
   file_storage.cpp
   memory_storage.cpp

@@ -20,6 +20,7 @@
 #include "platform/platform.hpp"
 #include "storage/file_access.hpp"
 #include "storage/file_lock.hpp"
+#include "storage/file_stamp.hpp"
 #include "storage/free_space.hpp"
 #include "storage/posix_file.hpp"
 #include "storage/reader_lock.hpp"
@@ -196,6 +197,17 @@ class FileStorage final : public StorageBackend {
   bool has_running_writer() const override {
     const auto use = directory_->try_use();
     return use && is_locked_and_recovered(*directory_);
+  }
+
+  std::uint64_t stamp() const override {
+    const auto use = directory_->try_use();
+    return use ? read_stamp(*directory_) : 0;
+  }
+
+  // A log must work on a full disk, so errors are ignored.
+  std::uint64_t renew_stamp() override {
+    if (const auto use = directory_->try_use()) (void)replace_stamp(*directory_);
+    return stamp();
   }
 
   void close_descriptors() noexcept override {

@@ -99,7 +99,7 @@ Result<void> build_replica(ReplicaImage& image, const Log& source, const fs::pat
     (is_reader && !pin.name.starts_with(own_pin_prefix) ? readers : pins).push_back(pin);
   }
   Environment* const environment = given.environment.get();
-  const Epoch last_epoch = std::max(detail::epoch_to_continue(source, environment), log.epoch());
+  const Epoch last_epoch = std::max(detail::epoch_to_continue(source, given), log.epoch());
   VARVE_TRY(found_imported_group(idle->log(), last_epoch, readers, environment));
   for (const NamedPin& pin : pins)
     VARVE_TRY(log.pin(pin.name, std::clamp(pin.offset, log.start_offset(), log.end_offset()),

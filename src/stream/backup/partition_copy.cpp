@@ -87,6 +87,7 @@ SnapshotOptions part_options(bool share, std::optional<OffsetRange> offsets) {
 
 Options backup_log_options() {
   Options options;
+  options.epoch = CopyEpoch::next;
   options.reserve_bytes = 16u << 10;
   options.reuse_segments = false;  // a backup holds no records beyond its end
   options.background = Background::manual;

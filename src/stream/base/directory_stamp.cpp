@@ -1,8 +1,8 @@
 #include "stream/base/directory_stamp.hpp"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 
+#include <chrono>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/file_birth.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -20,26 +21,27 @@ constexpr const char* by_creation = "1-";  // the versions
 constexpr const char* by_change = "2-";
 constexpr const char* stamp_draft = "new";
 
-std::filesystem::path path_in(const StorageBackend& folder, const std::string& file) {
-  return std::filesystem::path(folder.describe()) / file;
+std::optional<detail::FileBirth> birth_of(const StorageBackend& folder, const std::string& file) {
+  return detail::file_birth(AT_FDCWD, (std::filesystem::path(folder.describe()) / file).c_str());
+}
+
+std::string stamp_time(std::chrono::nanoseconds time) {
+  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time).count();
+  return fmt::format("{}{:03}", ms / 1000, ms % 1000);
 }
 
 // The name that the file would have as a stamp; nullopt if its creation time is not known.
 std::optional<std::string> creation_stamp(const StorageBackend& folder, const std::string& file) {
-  struct statx status {};
-  if (::statx(AT_FDCWD, path_in(folder, file).c_str(), 0, STATX_BTIME, &status) != 0 ||
-      (status.stx_mask & STATX_BTIME) == 0 || status.stx_btime.tv_sec == 0)
-    return std::nullopt;
-  return fmt::format("{}{}{:03}", by_creation, status.stx_btime.tv_sec,
-                     status.stx_btime.tv_nsec / 1'000'000);
+  const auto birth = birth_of(folder, file);
+  if (!birth || !birth->created) return std::nullopt;
+  return by_creation + stamp_time(*birth->created);
 }
 
 // Renaming a file sets its change time, so this stamp has the time of a second file, the witness.
 std::optional<std::string> change_stamp(const StorageBackend& folder, const std::string& witness) {
-  struct stat status {};
-  if (::stat(path_in(folder, witness).c_str(), &status) != 0) return std::nullopt;
-  return fmt::format("{}{}-{}{:03}", by_change, witness, status.st_ctim.tv_sec,
-                     status.st_ctim.tv_nsec / 1'000'000);
+  const auto birth = birth_of(folder, witness);
+  if (!birth) return std::nullopt;
+  return fmt::format("{}{}-{}", by_change, witness, stamp_time(birth->changed));
 }
 
 bool is_stamp(const std::string& file) {

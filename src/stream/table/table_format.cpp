@@ -27,6 +27,7 @@ std::uint64_t change_bytes(const KeyValue& change) {
 
 Options table_log_options(const Context& context) {
   Options options;
+  options.epoch = CopyEpoch::next;
   options.segment_bytes = table_segment_bytes;
   options.batch_bytes_max = table_segment_bytes - 8192;
   options.reserve_bytes = 64u << 10;

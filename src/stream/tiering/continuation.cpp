@@ -86,6 +86,7 @@ Result<void> create_continuation(const TierContext& context, const std::string& 
                                  const Continuation& after) {
   VARVE_TRY_ASSIGN(auto storage, context.broker.volume->open(folder, true));
   Options options;
+  options.epoch = CopyEpoch::next;
   options.first_offset = after.end;
   options.reserve_bytes = 16u << 10;
   options.background = Background::manual;

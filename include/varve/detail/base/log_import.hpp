@@ -4,8 +4,8 @@
 
 #include <string_view>
 
-#include "varve/environment.hpp"
 #include "varve/export.hpp"
+#include "varve/options.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
@@ -15,8 +15,8 @@ class Log;
 
 namespace varve::inline v0::detail {
 
-// The epoch that a writer of `source` would continue in.
-VARVE_EXPORT Epoch epoch_to_continue(const Log& source, Environment* environment);
+// The epoch in which a copy of `source` continues, by Options::epoch.
+VARVE_EXPORT Epoch epoch_to_continue(const Log& source, const Options& options);
 
 // Whether a reader stored the named pin last, and not Log::pin in the writer.
 VARVE_EXPORT Result<bool> is_reader_position(const Log& source, std::string_view name);

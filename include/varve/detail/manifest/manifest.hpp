@@ -18,6 +18,7 @@
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
+#include "varve/options.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
@@ -40,6 +41,11 @@ constexpr std::uint32_t epoch_of_copy(std::uint32_t epoch, std::uint64_t random)
   const std::uint64_t left = ~epoch;
   const std::uint64_t range = std::max<std::uint64_t>(left * left >> 36, 1);
   return epoch + static_cast<std::uint32_t>(1 + range / 256 + random % range);
+}
+
+// Whether the log itself keeps its epochs apart from those of other logs and of its copies.
+inline bool draws_epochs(const Options& options) noexcept {
+  return !options.replicator && options.epoch == CopyEpoch::unique;
 }
 
 // A segment that no longer belongs to the log and whose file is to go.

@@ -92,7 +92,7 @@ Result<void> KeptCopies::salvage_if_damaged(const std::string& folder) {
     }
     VARVE_TRY(salvage(*storage));
     VARVE_TRY(remove_draft(volume, folder, ".new"));
-    VARVE_TRY(raft::import_log(path, path.parent_path() / next));
+    VARVE_TRY(raft::import_log(path, path.parent_path() / next, {.epoch = CopyEpoch::next}));
     VARVE_TRY(keep(folder, "it was salvaged: " + detail::without_advice(last.error()).context()));
   }
   return is_missing(next) ? Result<void>() : volume.rename(next, folder);

@@ -25,6 +25,7 @@ Result<std::shared_ptr<Log>> OverwrittenRecords::open(bool creates) {
   if (log_) return log_;
   VARVE_TRY_ASSIGN(auto storage, context_.volume->open("_overwritten", creates));
   varve::Options options;
+  options.epoch = CopyEpoch::next;
   options.reserve_bytes = 16u << 10;
   options.segment_age = std::chrono::days(1);
   options.retention.age = std::chrono::days(7);

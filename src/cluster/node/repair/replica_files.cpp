@@ -29,7 +29,7 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
     VARVE_TRY(tiering->create_log(plain, *after));
   } else {
     VARVE_TRY_ASSIGN(auto storage, volume.open(plain, true));
-    VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage)));
+    VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage), {.epoch = CopyEpoch::next}));
     VARVE_TRY(log.close());
   }
   VARVE_TRY_ASSIGN(const auto source, path_of(volume, plain));
@@ -84,6 +84,7 @@ Result<void> import_replica(const std::filesystem::path& source,
   varve::Options options;
   // The active segment must not exceed the topic's segment.bytes.
   options.segment_bytes = 16u << 10;
+  options.epoch = CopyEpoch::next;
   return raft::import_log(source, folder, options);
 }
 
