@@ -103,7 +103,7 @@ class FileStorage final : public StorageBackend {
                   : open_existing(*directory_, owned, mode == OpenMode::read ? O_RDONLY : O_RDWR);
     if (!fd) return fd.error();
     // The manifest is overwritten in place, which must not change a copy made of hard links.
-    if (mode == OpenMode::write && (name == manifest_name || name == manifest_spare_name)) {
+    if (mode == OpenMode::write && name.starts_with(manifest_name)) {
       VARVE_TRY_ASSIGN(const auto status, status_of(*fd, directory_->path_of(name)));
       if (status.st_nlink > 1)
         return system_error(EMLINK, directory_->path_of(name) + ": open for writing");
