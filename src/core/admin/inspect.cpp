@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "maintenance/pin_file.hpp"
+#include "maintenance/reader_pins.hpp"
 #include "maintenance/value_file.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -76,7 +76,7 @@ Result<VerifyReport> verify_log(StorageBackend& storage, const Progress& progres
   VerifyReport report;
   report.damage = std::move(found.damage);
   if (view.damage) report.damage.push_back(*view.damage);
-  VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
+  VARVE_TRY_ASSIGN(const auto pins_damage, find_pin_damage(storage, found.manifest));
   report.damage.insert(report.damage.end(), pins_damage.begin(), pins_damage.end());
   VARVE_TRY_ASSIGN(const auto values_damage, check_values(storage, found.manifest.log));
   if (values_damage) report.damage.push_back(*values_damage);

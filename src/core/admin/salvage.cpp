@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "maintenance/pin_file.hpp"
+#include "maintenance/reader_pins.hpp"
 #include "maintenance/value_file.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
@@ -77,8 +77,7 @@ class Salvager {
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     if (journaled.damage()) found_.damage.push_back(*journaled.damage());
-    VARVE_TRY(set_aside_pins());
-    VARVE_TRY(set_aside_values());
+    VARVE_TRY(set_aside_small_files());
     VARVE_TRY(choose_checkpoint());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
@@ -95,31 +94,34 @@ class Salvager {
     return replace_damaged();
   }
 
-  Result<void> set_aside_pins() {
-    VARVE_TRY_ASSIGN(const auto damage, check_pins(storage_, found_.manifest.log));
+  // Continues without the pins and values that are damaged or missing.
+  Result<void> set_aside_small_files() {
+    Manifest& manifest = found_.manifest;
+    VARVE_TRY_ASSIGN(auto damage, find_pin_damage(storage_, manifest));
+    VARVE_TRY_ASSIGN(const auto of_values, check_values(storage_, manifest.log));
+    if (of_values) damage.push_back(*of_values);
     if (damage.empty()) return {};
     report_.needed = true;
     for (const Damage& one : damage) {
       report_.lost.push_back(one);
-      VARVE_TRY(move_aside(one.file));
+      if (auto moved = move_aside(one.file); !moved && !is_missing(moved.error())) return moved;
     }
-    return storage_.sync_names();
+    VARVE_TRY(storage_.sync_names());
+    // The examination may have changed its copy of the manifest.
+    auto stored = load_manifest(storage_).value_or(std::nullopt);
+    if (!stored || found_.manifest_rebuilt || !list_small_files(*stored)) return {};
+    stored->generation = ++manifest.generation;
+    VARVE_TRY(commit_manifest(storage_, *stored));
+    manifest.generation = stored->generation;
+    return {};
   }
 
-  Result<void> set_aside_values() {
-    VARVE_TRY_ASSIGN(const auto damage, check_values(storage_, found_.manifest.log));
-    if (!damage) return {};
-    report_.needed = true;
-    report_.lost.push_back(*damage);
-    if (auto moved = move_aside(damage->file); !moved && !is_missing(moved.error())) return moved;
-    VARVE_TRY(storage_.sync_names());
-    if (!std::exchange(found_.manifest.has_values, false)) return {};
-    // The examination may have changed its copy of the manifest.
-    VARVE_TRY_ASSIGN(auto stored, load_manifest(storage_));
-    if (!stored) return {};
-    stored->has_values = false;
-    stored->generation = ++found_.manifest.generation;
-    return commit_manifest(storage_, *stored);
+  // Returns whether the manifest has changed.
+  bool list_small_files(ManifestFacts& manifest) const {
+    const std::pair before(manifest.has_pins, manifest.has_values);
+    manifest.has_pins = storage_.stat(pins_name).has_value();
+    manifest.has_values = storage_.stat(values_name).has_value();
+    return before != std::pair(manifest.has_pins, manifest.has_values);
   }
 
   // If the listed checkpoint is damaged, or there is no manifest, another file may take its place.
@@ -149,13 +151,9 @@ class Salvager {
   Result<void> replace_damaged() {
     for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
-    found_.manifest.has_values = storage_.stat(values_name).has_value();
-    if (found_.manifest_rebuilt && storage_.stat(manifest_name)) {
-      VARVE_TRY(copy(std::string(manifest_name)));
-      if (ManifestFiles files(storage_); files.read(/*all_slots=*/false) && files.is_pointer() &&
-                                         storage_.stat(manifest_spare_name))
-        VARVE_TRY(copy(std::string(manifest_spare_name)));
-    }
+    list_small_files(found_.manifest);
+    for (const auto name : {manifest_name, manifest_second_name, manifest_spare_name})
+      if (found_.manifest_rebuilt && storage_.stat(name)) VARVE_TRY(copy(std::string(name)));
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {
       VARVE_TRY(keep(i));
       const SegmentScan& scan = found_.segments[i].scan;
@@ -443,6 +441,8 @@ class Salvager {
     }
     manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
     manifest.begin_epoch(std::max(manifest.epoch(), epoch_) + 1, manifest.next_offset);
+    // Later epochs may have been used: by records that are lost with the manifest, or by the group.
+    manifest.is_copy = manifest.is_copy || found_.manifest_rebuilt || manifest.replicated;
     manifest.replicated = manifest.truncating = false;  // its replicas have what this one lost
     auto stored = store_manifest(storage_, manifest);
     // From now on what was made belongs to the log; perhaps also after an error.

@@ -470,11 +470,11 @@ class Snapshotter {
     manifest_.cleaned_offset = std::min(manifest_.cleaned_offset, manifest_.next_offset);
     manifest_.begin_epoch(epoch, manifest_.next_offset);
     manifest_.is_copy = options_.epoch == CopyEpoch::unique;
-    manifest_.replicated = manifest_.truncating = manifest_.has_values = false;
+    manifest_.replicated = manifest_.truncating = manifest_.has_values = manifest_.has_pins = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) {
       VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
-      VARVE_TRY(copy_pins(from_, to_, manifest_));
+      VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(from_, to_, manifest_));
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
     }
@@ -526,7 +526,7 @@ Result<void> detail::check_empty(StorageBackend& to) {
 }
 
 void detail::remove_log_files(StorageBackend& to) {
-  (void)to.remove(manifest_name);
+  for (const auto name : manifest_names) (void)to.remove(name);
   const auto entries = to.list();
   if (!entries) return;
   for (const FileEntry& entry : *entries)

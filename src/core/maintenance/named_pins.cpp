@@ -80,8 +80,19 @@ std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view nam
 
 Result<void> NamedPins::recover() {
   VARVE_TRY_ASSIGN(pins_, file_.recover());
+  if (pins_.empty())
+    VARVE_TRY(check_pin_file_exists(*core_.storage, *core_.current.facts()));
+  else
+    VARVE_TRY(list_file());
   if (!core_.options.reader_pins) VARVE_TRY(find_readers());
-  if (core_.options.reader_pins || has_readers_) VARVE_TRY(admit_readers());
+  if (core_.options.reader_pins || has_readers_) {
+    VARVE_TRY(admit_readers());
+  } else {  // READERS is empty, so a cleanup may have deleted it
+    VARVE_TRY_ASSIGN(const auto files, list_reader_pin_files(*core_.storage));
+    has_readers_ = !files.empty();
+    const auto admitted = has_readers_ ? admit_readers() : Result<void>();
+    if (!admitted && admitted.error() != Errc::no_space) return admitted;
+  }
   // A replica gets its committed records back, so its pins stay valid beyond its end.
   if (core_.options.replicator) return {};
   // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
@@ -171,11 +182,23 @@ Result<void> NamedPins::lower_to(Offset end, const MutexLock& /*change*/) {
 
 Result<void> NamedPins::rewrite_if_deleted(const MutexLock& /*change*/) {
   if (versions_.is_retired()) return {};
-  if (const std::lock_guard lock(mutex_); pins_.empty()) return {};
-  const auto status = core_.storage->stat(pins_name);
-  if (status || !is_missing(status.error())) return {};
-  // No file is created in a directory that is being removed.
-  return core_.storage->stat(manifest_name) ? store(list()) : Result<void>();
+  const auto is_deleted = [&](std::string_view name) {
+    const auto status = core_.storage->stat(name);
+    // No file is created in a directory that is being removed.
+    return !status && is_missing(status.error()) && core_.storage->stat(manifest_name);
+  };
+  if (has_readers_ && is_deleted(readers_name))
+    VARVE_TRY(change_files([&] { return admit_readers(); }));
+  const bool has_file = core_.current.facts()->has_pins || !list().empty();
+  if (!has_file || !is_deleted(pins_name)) return {};
+  return change_files([&] { return file_.store(list()); });
+}
+
+// The file is durable. After a transient error, the next change or open tries again.
+Result<void> NamedPins::list_file() {
+  if (core_.current.facts()->has_pins) return {};
+  const auto listed = versions_.commit(FactsEdit{.has_pins = true});
+  return listed || !core_.failure.happened() ? Result<void>() : core_.failure.answer();
 }
 
 template <class Change>
@@ -219,9 +242,11 @@ Result<void> NamedPins::remove_from_reader(std::string_view name) {
 
 Result<void> NamedPins::store(PinList pins) {
   VARVE_TRY(change_files([&] { return file_.store(pins); }));
-  const std::lock_guard lock(mutex_);
-  pins_ = std::move(pins);
-  return {};
+  {
+    const std::lock_guard lock(mutex_);
+    pins_ = std::move(pins);
+  }
+  return list_file();
 }
 
 PinList NamedPins::list() const {

@@ -52,8 +52,7 @@ class NamedPins {
   // Moves the pins above `end` to `end`.
   Result<void> lower_to(Offset end, const MutexLock& change);
 
-  // Writes the file again if another program has deleted it. Otherwise retention would delete the
-  // pinned records after the next restart.
+  // Writes PINS and READERS again if another program has deleted them.
   Result<void> rewrite_if_deleted(const MutexLock& change);
 
   // These two return only the pins in PINS.
@@ -79,6 +78,7 @@ class NamedPins {
   Result<NamedPin> store_pin(std::string_view name, Offset offset, const PinOptions& options);
   Result<void> admit_readers();
   Result<void> store(PinList pins);
+  Result<void> list_file();
   Result<void> remove_from_reader(std::string_view name);
   template <class Change>
   Result<void> change_files(const Change& change);

@@ -7,10 +7,13 @@
 
 #include "maintenance/named_pins.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
+#include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/state/readers_file.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
+
+constexpr std::string_view missing_pins = "the file of the named pins is missing";
 
 // A later epoch reuses the offsets that a crash or truncate_suffix removed. A replica's pins are
 // at committed offsets, which are never reused.
@@ -107,11 +110,28 @@ Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const Ma
   return pins;
 }
 
+Result<void> check_pin_file_exists(const StorageBackend& storage, const ManifestFacts& log) {
+  if (!log.has_pins) return {};
+  const auto status = storage.stat(pins_name);
+  if (status) return {};
+  if (!is_missing(status.error())) return status.error();
+  return damage_error(std::string(pins_name), std::string(missing_pins),
+                      "; restore a backup, or run `varve salvage` and create the pins again");
+}
+
+Result<std::vector<Damage>> find_pin_damage(StorageBackend& storage, const ManifestFacts& log) {
+  VARVE_TRY_ASSIGN(auto damage, check_pins(storage, log.log));
+  if (const auto exists = check_pin_file_exists(storage, log); !exists) {
+    if (exists.error() != Errc::corrupt) return exists.error();
+    damage.push_back(file_damage(pins_name, std::string(missing_pins)));
+  }
+  return damage;
+}
+
 Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name) {
   VARVE_TRY_ASSIGN(PinList pins, read_pins(storage, log));
-  VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(storage));
-  if (!has_readers) return pins;
   VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(storage, log));
+  if (pins.empty()) VARVE_TRY(check_pin_file_exists(storage, manifest));
   return with_reader_pins(std::move(pins), storage, manifest, name);
 }
 
@@ -204,22 +224,22 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
   return store_reader_pin(storage, {removal_of(name)}, core.log);
 }
 
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy) {
+Result<bool> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy) {
   const LogId log = copy.log;
   VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(from));
   if (has_readers) VARVE_TRY(create_readers_file(to));
-  VARVE_TRY_ASSIGN(PinList pins, has_readers ? read_all_pins(from, log) : read_pins(from, log));
-  if (pins.empty()) return {};
+  VARVE_TRY_ASSIGN(PinList pins, read_all_pins(from, log));
   lower_pins(pins, {copy.next_offset});
   // A reader's file marks the name as a reader's, and lets it commit on a full disk.
   PinList writers;
   for (NamedPin& pin : pins) {
-    if (has_readers && from.stat(reader_pin_file(pin.name)))
+    if (from.stat(reader_pin_file(pin.name)))
       VARVE_TRY(store_reader_pin(to, {pin, copy.epoch()}, log));
     else
       writers.push_back(std::move(pin));
   }
-  return writers.empty() ? Result<void>() : PinFile(to, log).store(writers);
+  if (!writers.empty()) VARVE_TRY(PinFile(to, log).store(writers));
+  return !writers.empty();
 }
 
 }  // namespace varve::inline v0::detail

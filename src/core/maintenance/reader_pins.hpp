@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "maintenance/pin_file.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -21,7 +22,13 @@ enum class PinState : std::uint8_t { latest, durable };
 Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
                                  std::string_view name = {}, PinState state = PinState::latest);
 
-// Like read_pins(), and includes those of readers.
+// Returns Errc::corrupt if the manifest lists PINS, and the file is missing.
+Result<void> check_pin_file_exists(const StorageBackend& storage, const ManifestFacts& log);
+
+// Like check_pins(), and includes a missing PINS.
+Result<std::vector<Damage>> find_pin_damage(StorageBackend& storage, const ManifestFacts& log);
+
+// Like read_pins(), and includes those of readers. A missing PINS may be damage.
 Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name = {});
 
 // Like read_all_pins(), for a read-only log. A pin whose records a crash has removed is moved back
@@ -52,7 +59,7 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name);
 // Returns Errc::read_only unless the log has Options::reader_pins.
 Result<void> check_readers_may_pin(const StorageBackend& storage);
 
-// Copies all pins into a snapshot with that manifest.
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy);
+// Copies all pins into a snapshot with that manifest. Returns whether it has got a PINS.
+Result<bool> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy);
 
 }  // namespace varve::inline v0::detail

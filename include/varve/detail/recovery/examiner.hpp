@@ -103,7 +103,7 @@ class Examiner {
     }
     const bool missing = manifest.has_value();
     if (!missing && manifest.error() != Errc::corrupt) return manifest.error();
-    if (found_.inventory.segments.empty() && found_.inventory.checkpoints.empty() && missing)
+    if (missing && found_.inventory.remnant.empty())
       return Error(Errc::not_a_log, storage_.describe() + ": there is no log here");
     rebuild_manifest(missing ? "missing" : manifest.error().context());
     return {};

@@ -35,6 +35,7 @@ struct Inventory {
   std::vector<std::string> free_files{};   // names
   bool has_replica_state = false;
   bool has_value_file = false;
+  std::string remnant{};  // a file that exists only after a log was created, or empty
   std::vector<std::string> unknown{};
   std::vector<Damage> misplaced{};  // links, directories and the like under a name of varve's
 
@@ -93,6 +94,16 @@ inline const Inventory::File* Inventory::find_compacted(std::uint64_t base_offse
   return find_file(compacted, base_offset);
 }
 
+// Whether the file proves that the directory has had a log. The others precede a log's first
+// manifest, or are checked with the manifest or the journal.
+inline bool is_remnant(const StorageBackend& storage, std::string_view name) {
+  // Releases up to 0.6 created it first, and empty.
+  if (name == manifest_spare_name) return storage.stat(name).value_or(FileStatus()).size != 0;
+  return !name.starts_with(manifest_name) && name != lock_name && name != readers_name &&
+         name != journal_name && name != ring_proof_name && name != ring_names[0] &&
+         name != ring_names[1];
+}
+
 inline Result<Inventory> take_inventory(StorageBackend& storage) {
   VARVE_TRY_ASSIGN(const auto entries, storage.list());
   Inventory inventory;
@@ -102,6 +113,8 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
       continue;
     }
     if (entry.name.find(salvaged_mark) != std::string::npos) continue;  // whatever it is
+    if (inventory.remnant.empty() && is_remnant(storage, entry.name))
+      inventory.remnant = entry.name;
     const auto segment = parse_segment_name(entry.name);
     const auto compacted = parse_offset_name(entry.name, compact_suffix);
     FileStatus status{.kind = entry.kind};
@@ -120,7 +133,8 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
     if (const auto index = parse_offset_name(entry.name, index_suffix))
       inventory.indexes.push_back(index->value);
     if (entry.name.ends_with(index_new_suffix) || entry.name == manifest_new_name ||
-        entry.name == pins_new_name || entry.name == values_new_name)
+        entry.name == manifest_second_new_name || entry.name == pins_new_name ||
+        entry.name == values_new_name)
       inventory.unfinished.push_back(entry.name);
     if (is_checkpoint_name(entry.name)) inventory.checkpoints.push_back(entry.name);
     if (entry.name.ends_with(free_suffix)) inventory.free_files.push_back(entry.name);

@@ -99,12 +99,15 @@ inline Result<void> check_manifest(const StorageBackend& storage, const Manifest
   if (!inventory.segments.empty())
     return damage_error(std::string(manifest_name), "missing, although there are segments",
                         "; run `varve salvage` to rebuild it");
-  if (!inventory.checkpoints.empty() && !inventory.has_replica_state)
-    return damage_error(std::string(manifest_name), "missing, although there is a checkpoint",
-                        "; run `varve salvage` to rebuild it");
   if (inventory.has_replica_state)
     return advised(damage_error(std::string(manifest_name), "missing from a replica"),
                    "; delete the directory and join the group again to resynchronize");
+  if (!inventory.remnant.empty())
+    return damage_error(std::string(manifest_name),
+                        "missing, although there is " + (inventory.checkpoints.empty()
+                                                             ? "the log's file " + inventory.remnant
+                                                             : "a checkpoint"),
+                        "; run `varve salvage` to rebuild it");
   if (inventory.first_foreign() != nullptr)
     return no_log(storage, inventory,
                   "not a log, and not empty; create the log in an empty directory");

@@ -13,7 +13,10 @@ namespace varve::inline v0::detail {
 
 inline constexpr std::string_view manifest_name = "MANIFEST";
 inline constexpr std::string_view manifest_new_name = "MANIFEST.new";
-inline constexpr std::string_view manifest_spare_name = "MANIFEST.spare";
+inline constexpr std::string_view manifest_second_name = "MANIFEST.2";
+inline constexpr std::string_view manifest_second_new_name = "MANIFEST.2.new";
+inline constexpr std::string_view manifest_names[] = {manifest_name, manifest_second_name};
+inline constexpr std::string_view manifest_spare_name = "MANIFEST.spare";  // before release 0.7
 inline constexpr std::string_view lock_name = "LOCK";
 inline constexpr std::string_view spare_name = "spare.log";
 inline constexpr std::string_view replica_name = "REPLICA";
@@ -24,6 +27,7 @@ inline constexpr std::string_view pins_name = "PINS";
 inline constexpr std::string_view pins_new_name = "PINS.new";
 inline constexpr std::string_view values_name = "VALUES";
 inline constexpr std::string_view values_new_name = "VALUES.new";
+inline constexpr std::string_view start_name = "START";
 inline constexpr std::string_view readers_name = "READERS";
 inline constexpr std::string_view reader_pin_suffix = ".pin";
 inline constexpr std::string_view reader_pin_new_suffix = ".pin.new";
@@ -109,20 +113,25 @@ inline bool is_ignored_name(std::string_view name) {
   return name.starts_with('.') || name == "lost+found";
 }
 
+// Whether a file of that name holds a manifest, in this release or an earlier one.
+inline bool is_manifest_name(std::string_view name) {
+  return name == manifest_name || name == manifest_second_name || name == manifest_spare_name;
+}
+
 // Whether varve may have made a file of that name.
 inline bool is_varve_name(std::string_view name) {
-  return name == manifest_name || name == manifest_new_name || name == lock_name ||
+  return is_manifest_name(name) || name == manifest_new_name || name == lock_name ||
          name == spare_name || name == replica_name || name == pins_name || name == pins_new_name ||
          name == staged_name || name == journal_name || name == ring_names[0] ||
          name == ring_names[1] || name == ring_proof_name || name == values_name ||
-         name == values_new_name || name == checkpoint_spare_name ||
+         name == values_new_name || name == checkpoint_spare_name || name == start_name ||
          name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
          parse_offset_name(name, compact_suffix) || is_checkpoint_name(name) ||
          name == readers_name || parse_offset_name(name, reader_pin_suffix) ||
          parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name) ||
-         name == manifest_spare_name || parse_offset_name(name, reader_pin_spare_suffix) ||
+         name == manifest_second_new_name || parse_offset_name(name, reader_pin_spare_suffix) ||
          parse_offset_name(name, free_suffix);
 }
 

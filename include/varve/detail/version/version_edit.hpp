@@ -21,6 +21,7 @@ struct FactsEdit {
   std::optional<bool> encrypted{};
   std::optional<bool> replicated{};
   std::optional<bool> has_values{};
+  std::optional<bool> has_pins{};
   std::optional<JournalMark> journal{};
   // The entry for the segment after the sealed ones. It loses to that of a later segment.
   std::optional<SegmentMeta> tail{};
@@ -96,6 +97,7 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
   facts.encrypted = edit.encrypted.value_or(facts.encrypted);
   facts.replicated = edit.replicated.value_or(facts.replicated);
   facts.has_values = edit.has_values.value_or(facts.has_values);
+  facts.has_pins = edit.has_pins.value_or(facts.has_pins);
   if (edit.journal) facts.journal = *edit.journal;
   // A replay would bring back what was cut, and a closed log needs none.
   if (edit.cuts_files || edit.clean) facts.journal = {};
