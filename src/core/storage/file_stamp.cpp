@@ -8,21 +8,16 @@
 #include <chrono>
 #include <cstdio>
 #include <span>
+#include <string>
 
 #include "platform/platform.hpp"
 #include "storage/file_access.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/file_birth.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
-namespace {
-
-// Both are empty and hidden. Only their births matter.
-constexpr const char* stamp_name = ".stamp";
-constexpr const char* stamp_draft = ".stamp.new";
-
-}  // namespace
 
 std::optional<FileBirth> file_birth(int directory, const char* name) noexcept {
   struct stat status {};
@@ -34,7 +29,7 @@ std::optional<FileBirth> file_birth(int directory, const char* name) noexcept {
 // The device's number is left out, because it can change with a reboot.
 std::uint64_t read_stamp(const Directory& directory) {
   using std::chrono::nanoseconds;
-  const auto file = file_birth(directory.fd.get(), stamp_name);
+  const auto file = file_birth(directory.fd.get(), std::string(stamp_name).c_str());
   if (!file) return 0;
   // A copy made of hard links has the same file in another directory.
   const nanoseconds place =
@@ -47,10 +42,11 @@ std::uint64_t read_stamp(const Directory& directory) {
 
 Result<void> replace_stamp(const Directory& directory) {
   const int fd = directory.fd.get();
-  (void)::unlinkat(fd, stamp_draft, 0);
-  VARVE_TRY(create_file(directory, stamp_draft));
-  if (::renameat(fd, stamp_draft, fd, stamp_name) == 0) return {};
-  return failure(directory.path_of(stamp_draft), "rename");
+  const std::string draft(stamp_new_name);
+  (void)::unlinkat(fd, draft.c_str(), 0);
+  VARVE_TRY(create_file(directory, draft));
+  if (::renameat(fd, draft.c_str(), fd, std::string(stamp_name).c_str()) == 0) return {};
+  return failure(directory.path_of(draft), "rename");
 }
 
 }  // namespace varve::inline v0::detail

@@ -101,7 +101,7 @@ inline bool is_remnant(const StorageBackend& storage, std::string_view name) {
   if (name == manifest_spare_name) return storage.stat(name).value_or(FileStatus()).size != 0;
   return !name.starts_with(manifest_name) && name != lock_name && name != readers_name &&
          name != journal_name && name != ring_proof_name && name != ring_names[0] &&
-         name != ring_names[1];
+         name != ring_names[1] && !name.starts_with(stamp_name);
 }
 
 inline Result<Inventory> take_inventory(StorageBackend& storage) {

@@ -21,6 +21,7 @@
 #include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/damage.hpp"
+#include "varve/detail/recovery/own_epochs.hpp"
 #include "varve/detail/recovery/survey.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_tail.hpp"
@@ -75,7 +76,7 @@ inline Manifest new_manifest(const Options& options) {
   // A replica's next manifest changes two flags. The format counts a generation for each.
   if (options.replicator) ++manifest.generation;
   manifest.start_offset = manifest.next_offset = options.first_offset.value;
-  manifest.epochs = {{1, options.first_offset.value}};
+  manifest.epochs = {{first_epoch(manifest.log, options), options.first_offset.value}};
   return manifest;
 }
 
@@ -223,6 +224,7 @@ inline Result<std::optional<std::uint64_t>> sync_tail(StorageBackend& storage,
 inline Result<Recovered> create_log(StorageBackend& storage, const Options& options) {
   Recovered recovered;
   recovered.manifest = new_manifest(options);
+  if (draws_epochs(options)) recovered.manifest.stamp = storage.renew_stamp();
   VARVE_TRY(storage.open(manifest_spare_name, OpenMode::create));  // one sync serves both names
   VARVE_TRY(store_manifest(storage, recovered.manifest));
   recovered.has_durable_names = true;
@@ -487,17 +489,6 @@ inline void forget_deleted(Manifest& manifest, const Inventory& inventory) {
   });
 }
 
-// Gives a copy epochs of its own. They are durable before a record or a reader's pin can have them.
-inline Result<void> adopt_copy(StorageBackend& storage, Manifest& manifest,
-                               const Options& options) {
-  const std::uint64_t random = random_bits(options.environment.get());
-  if (!options.replicator)
-    manifest.begin_epoch(epoch_of_copy(manifest.epoch(), random), manifest.next_offset);
-  manifest.is_copy = false;
-  ++manifest.generation;
-  return commit_manifest(storage, manifest);
-}
-
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
                                              std::uint64_t resumable_lease) {
   VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
@@ -544,7 +535,10 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   }
   // A power loss can bring them back beside a clean manifest too.
   remove_stray_indexes(storage, recovered.manifest, found.inventory);
-  if (recovered.manifest.is_copy) VARVE_TRY(adopt_copy(storage, recovered.manifest, options));
+  if (is_unadopted_copy(storage, recovered.manifest, options))
+    VARVE_TRY(adopt_copy(storage, recovered.manifest, options));
+  // An empty log becomes a replica. Its replicator counts the epochs from the beginning.
+  if (options.replicator && !recovered.manifest.replicated) recovered.manifest.epochs = {{1, 0}};
   if (!recovered.manifest.dropped.empty()) {
     found.tail.clear();  // closes what is about to be removed
     VARVE_TRY(remove_left(storage, recovered.manifest));

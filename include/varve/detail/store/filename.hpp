@@ -18,6 +18,9 @@ inline constexpr std::string_view manifest_second_new_name = "MANIFEST.2.new";
 inline constexpr std::string_view manifest_names[] = {manifest_name, manifest_second_name};
 inline constexpr std::string_view manifest_spare_name = "MANIFEST.spare";  // before release 0.7
 inline constexpr std::string_view lock_name = "LOCK";
+// FileStorage derives its stamp from the birth of this empty file.
+inline constexpr std::string_view stamp_name = ".stamp";
+inline constexpr std::string_view stamp_new_name = ".stamp.new";
 inline constexpr std::string_view spare_name = "spare.log";
 inline constexpr std::string_view replica_name = "REPLICA";
 inline constexpr std::string_view journal_name = "JOURNAL";
@@ -132,7 +135,7 @@ inline bool is_varve_name(std::string_view name) {
          name == readers_name || parse_offset_name(name, reader_pin_suffix) ||
          parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name) ||
          name == manifest_second_new_name || parse_offset_name(name, reader_pin_spare_suffix) ||
-         parse_offset_name(name, free_suffix);
+         parse_offset_name(name, free_suffix) || name == stamp_name || name == stamp_new_name;
 }
 
 }  // namespace varve::inline v0::detail
