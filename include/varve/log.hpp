@@ -340,9 +340,9 @@ class VARVE_EXPORT Log {
   //
   // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),
   // Errc::invalid_argument (a replica that is read-only, or whose replicator does not support
-  // compaction), EBUSY (the replica is being replaced by a copy, or it waited for a snapshot while a
-  // change waited for it), Errc::unsupported_format (it needs a codec that is not among
-  // Options::codecs), or the system's own. Segments that are damaged are left alone.
+  // compaction), EBUSY (the replica is being replaced by a copy), Errc::unsupported_format (it
+  // needs a codec that is not among Options::codecs), or the system's own. Segments that are damaged
+  // are left alone.
   Result<CompactionReport> compact(const CompactOptions& options = {});
 
   // Protects the records from `from` on against Options::retention for as long as the Pin lives.
@@ -378,8 +378,9 @@ class VARVE_EXPORT Log {
 
   // Writes a copy of this log, with every record appended before the call, to `directory`, which
   // must be empty and is created if it is missing. The copy is a verified log. Makes those
-  // records durable here first, and holds back Options::retention until it is done. Appends go on.
-  // Works on a read-only log, too. Details and errors: snapshot.hpp.
+  // records durable here first, and is then varve::snapshot(): nothing waits for it, and records
+  // that are deleted meanwhile may be left out. Works on a read-only log, too. Details and errors:
+  // snapshot.hpp.
   Result<SnapshotReport> snapshot(const std::filesystem::path& directory,
                                   const SnapshotOptions& options = {}) const;
   Result<SnapshotReport> snapshot(StorageBackend& to, const SnapshotOptions& options = {}) const;

@@ -196,9 +196,9 @@ class ReplicaLog {
 
   // Atomically and durably replaces all entries by the received image, which counts as committed.
   // The image's checkpoint replaces the log's. The start offset goes down only if the log's
-  // checkpoint gives way to an earlier one, or to none. Errc::no_space and EBUSY (a snapshot is
-  // running) change nothing, so the call can be repeated. Errc::invalid_argument: the image is
-  // incomplete, or ends below committed(). Other errors are as for restart().
+  // checkpoint gives way to an earlier one, or to none. Errc::no_space changes nothing, so the call
+  // can be repeated. Errc::invalid_argument: the image is incomplete, or ends below committed().
+  // Other errors are as for restart().
   virtual Result<void> install_image() = 0;
 
   // Deletes the parts that were received, if any.

@@ -24,8 +24,7 @@ struct SnapshotOptions {
   // that appends get the disk. nullopt: 25 if the log has a running writer, and otherwise 100.
   std::optional<std::uint32_t> time_percent{};
 
-  // Bytes done, of all there are; first for the copy, and then for its verification. Must not call
-  // snapshot(), tick() or compact() of the same log, which would wait for each other for ever.
+  // Bytes done, of all there are; first for the copy, and then for its verification.
   Progress progress{};
 
   // Hears how it went; borrowed during the call. Null: of a log that is open, Options::logger does.
@@ -69,8 +68,9 @@ struct SnapshotReport {
 // Makes `to`, which must be empty (hidden entries are ignored), a log with the records that can be
 // read in `from` now, and with its checkpoint, pins and values. The copy is verified, durable and
 // closed properly. Changes nothing in `from`, and works beside a writer, who does not wait for it;
-// what that truncates meanwhile may be left out. Segments that another process removes during the
-// copy take disk space until it is done. See Log::snapshot for a log that is open.
+// what that truncates meanwhile may be left out, and a suffix truncation can make the copy begin
+// again. Segments that the writer removes during the copy take disk space until they are copied. See
+// Log::snapshot for a log that is open.
 //
 // Errors: Errc::corrupt (the log or its copy is damaged), EAGAIN (a writer replaced segments
 // whenever they were looked for), ENOTEMPTY, Errc::locked,

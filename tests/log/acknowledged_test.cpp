@@ -4,6 +4,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "support/crash_copies.hpp"
 #include "support/encoded.hpp"
 #include "support/log_tools.hpp"
+#include "support/small_disk.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/shared_reader.hpp"
 
@@ -82,6 +84,66 @@ TEST_CASE("named reader: gets no record before its sync", "[log][acknowledged]")
   }
   CHECK((seen.first == 1 && seen.second == 1));
   CHECK((named_end(queue.writer) == 22 && named_end(queue.outside) == 22));
+}
+
+// A queue that has refused an append, and whose worker has caught up since. So the next append fails
+// once, makes room, and is tried again.
+struct FullQueue {
+  explicit FullQueue(Errc refusal) {
+    Options options = with_readers();
+    options.delete_consumed = true;
+    if (refusal == Errc::full) options.log_bytes_max = std::uint64_t{4} * options.segment_bytes;
+    writer = open_log(disk, options);
+    Reader worker = writer->open_reader("worker").value();
+    Result<Offset> appended = Offset{};
+    while (appended) appended = append_text(*writer, job);
+    REQUIRE(appended.error() == refusal);
+    REQUIRE(writer->sync());
+    end = read_all(worker);
+    REQUIRE(worker.commit());
+    outside = open_log(disk, read_only(with_app_codec()));
+  }
+
+  // How many later records the readers of both processes get.
+  std::uint64_t shown() const {
+    return read_values(*writer, {end}, {.visible = Visible::acknowledged}).size() +
+           read_values(*outside, {end}, {.visible = Visible::acknowledged}).size();
+  }
+
+  const std::string job = std::string(3000, 'x');
+  FaultyDisk disk = std::make_shared<FaultyStorage>(
+      std::make_shared<SmallDisk>(make_memory_storage(), 256U << 10U));
+  std::optional<Log> writer;
+  std::optional<Log> outside;
+  std::uint64_t end = 0;
+};
+
+TEST_CASE("named reader: gets no record before its sync, on a full log or disk",
+          "[log][acknowledged]") {
+  const Errc refusal = GENERATE(Errc::full, Errc::no_space);
+  const bool sync_fails = GENERATE(false, true);
+  CAPTURE(refusal, sync_fails);
+  FullQueue queue(refusal);
+  Log& writer = *queue.writer;
+  std::optional<std::uint64_t> shown_early;
+  queue.disk->on_call([&](StorageOp op, std::string_view name) {
+    if (op != StorageOp::sync || !name.ends_with(".log") || shown_early) return;
+    if (writer.metrics().end_offset == queue.end) return;  // it is still making room
+    shown_early = queue.shown();
+    if (sync_fails) queue.disk->inject({.ops = {StorageOp::sync}});
+  });
+  bool is_acknowledged = false;
+  const auto done = [&](const Result<OffsetRange>& range) { is_acknowledged = bool(range); };
+  SECTION("append") { is_acknowledged = append_text(writer, queue.job, {}).has_value(); }
+  SECTION("append_async") { REQUIRE(writer.append_async({.value = bytes(queue.job)}, {}, done)); }
+  SECTION("submit") { REQUIRE(Encoded({{"key", queue.job}}).submit(writer, Ack::disk, done)); }
+  (void)writer.tick();
+  queue.disk->on_call({});
+  CHECK(shown_early == 0U);
+  CHECK(is_acknowledged == !sync_fails);
+  CHECK(queue.shown() == (sync_fails ? 0U : 2U));
+  const Log recovered = open_log(copy_after_power_loss(*queue.disk, {.keep = 0}), with_readers());
+  CHECK(recovered.end_offset().value == queue.end + (sync_fails ? 0U : 1U));
 }
 
 TEST_CASE("named reader: a later sync hides no record with Ack::os", "[log][acknowledged]") {

@@ -67,32 +67,16 @@ TEST_CASE("holds: each kind stops the deletions that it should", "[holds]") {
   }
 }
 
-TEST_CASE("holds: a checkpoint beyond the end waits for a reader of another process", "[holds]") {
-  const auto storage = make_memory_storage();
-  Log log = open_log(storage, {.reader_pins = true});
-  REQUIRE(append_text(log, "order", {}));
-  Log outside = open_log(storage, read_only());
-  Reader reader = outside.open_reader("outbox").value();
-  CHECK(fails_with(log.checkpoint({2}, bytes("state")), Errc::invalid_argument, {"'outbox'"}));
-  CHECK_FALSE(log.last_checkpoint().value());
-  REQUIRE(reader.advance());
-  REQUIRE(reader.commit());
-  const Pin at_end = log.pin({1}).value();
-  CHECK(log.checkpoint({2}, bytes("state")));
-}
-
-TEST_CASE("holds: a checkpoint beyond the end waits for a snapshot", "[holds]") {
+TEST_CASE("holds: a snapshot does not keep a checkpoint from going beyond the end", "[holds]") {
   Log log = open_log(make_memory_storage());
   REQUIRE(append_text(log, "order"));
-  FaultyStorage to(make_memory_storage());
-  std::future<Result<CheckpointInfo>> stored;
-  to.on_call([&](StorageOp, std::string_view) {
-    if (stored.valid()) return;
-    stored = std::async(std::launch::async, [&] { return log.checkpoint({2}, bytes("state")); });
-    stored.wait_for(std::chrono::milliseconds(50));
-  });
-  CHECK(log.snapshot(to));
-  CHECK(stored.get());
+  const auto to = make_memory_storage();
+  const auto store = [&](std::uint64_t, std::uint64_t) {
+    if (log.end_offset() == Offset{1}) CHECK(log.checkpoint({2}, bytes("state")));
+  };
+  CHECK(log.snapshot(*to, {.progress = store}));
+  CHECK(log.start_offset() == Offset{2});
+  CHECK(read_values(open_log(to), {0}) == std::vector<std::string>{"order"});
 }
 
 // Deletes the keys at offsets 0 and 1, in a sealed segment.

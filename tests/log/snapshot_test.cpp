@@ -270,40 +270,18 @@ TEST_CASE("snapshot: has nothing of what was truncated", "[log][snapshot]") {
   CHECK(values_of(to) == std::vector<std::string>{"next"});
 }
 
-TEST_CASE("snapshot: retention keeps off what is being copied", "[log][snapshot]") {
+TEST_CASE("snapshot: has what retention deletes while it is copied", "[log][snapshot]") {
   Options options = small_log();
   options.retention.bytes = 1;
   Log log = open_log(make_memory_storage(), options);
   append_numbered(log, 150);
   const auto values = read_values(log, {0});
-  const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
-  to->on_call([&](StorageOp, std::string_view) { REQUIRE(log.tick()); });
-  const auto report = log.snapshot(*to);
-  REQUIRE(report);
-  to->on_call({});
-  CHECK(report->offsets.begin == Offset{0});
-  CHECK(values_of(to) == values);
-  REQUIRE(log.tick());
-  CHECK(log.start_offset() > Offset{0});
-}
-
-TEST_CASE("snapshot: however long it takes, retention keeps off", "[log][snapshot]") {
-  const auto clock = std::make_shared<SettableEnvironment>(1, 1'000);
-  Options options = small_log();
-  options.environment = clock;
-  options.retention.bytes = 1;
-  Log log = open_log(make_memory_storage(), options);
-  append_numbered(log, 150);
-  const auto values = read_values(log, {0});
-  const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
-  std::int64_t now = 1'000;
-  to->on_call([&](StorageOp, std::string_view) {
-    clock->set(now += 3'600'000);
+  const auto to = make_memory_storage();
+  const auto report = log.snapshot(*to, {.progress = [&](std::uint64_t, std::uint64_t) {
     REQUIRE(log.tick());
-  });
-  const auto report = log.snapshot(*to);
+    CHECK(log.start_offset() > Offset{0});
+  }});
   REQUIRE(report);
-  to->on_call({});
   CHECK(report->offsets.begin == Offset{0});
   CHECK(values_of(to) == values);
 }

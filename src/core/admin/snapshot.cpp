@@ -74,8 +74,7 @@ class Snapshotter {
                                                                        : 100)),
         copies_(!options.share) {}
 
-  // See detail::snapshot() for `giving`.
-  Result<SnapshotReport> run(Mutex& giving) {
+  Result<SnapshotReport> run() {
     if (const std::uint32_t percent = options_.time_percent.value_or(100);
         percent < 1 || percent > 100)
       return Error(Errc::invalid_argument, "SnapshotOptions::time_percent is " +
@@ -84,7 +83,7 @@ class Snapshotter {
     VARVE_TRY_ASSIGN(const auto lock, to_.lock());
     VARVE_TRY(check_empty(to_));
     Unfinished unfinished{this};
-    if (auto taken = take_repeatedly(giving); !taken) return in_log(from_, taken.error());
+    if (auto taken = take_repeatedly(); !taken) return in_log(from_, taken.error());
     if (options_.verify) VARVE_TRY(verify_copy());
     // The manifest comes last, and only when all that it speaks of is durable.
     VARVE_TRY(to_.sync_names());
@@ -109,8 +108,7 @@ class Snapshotter {
   void empty_again() { remove_log_files(to_); }
 
   // What a compaction replaces meanwhile is not there to be taken any more; what is in its place is.
-  Result<void> take_repeatedly(Mutex& giving) {
-    const MutexLock lock(giving);
+  Result<void> take_repeatedly() {
     auto taken = take();
     for (int attempt = 1; !taken && attempt < attempts_beside_writer && was_replaced(taken.error());
          ++attempt) {
@@ -141,6 +139,7 @@ class Snapshotter {
   Result<void> take() {
     // First, so that it tells of all that is taken back from here on.
     VARVE_TRY_ASSIGN(const ReplicaState::Shown shown, read_shown());
+    cuts_ = shown.cuts;
     VARVE_TRY_ASSIGN(Recovered found, recover_for_reading(from_, Options{}));
     if (!found.report.lost.empty()) return to_error(found.report.lost.front());
     manifest_ = std::move(found.manifest);
@@ -166,12 +165,13 @@ class Snapshotter {
     final_below_ = manifest_.replicated ? shown.high_watermark : ~std::uint64_t{0};
 
     if (copies_) VARVE_TRY(hold_sealed());
+    VARVE_TRY(copy_key_markers(from_, to_));  // also of keys that are retired meanwhile
     VARVE_TRY(each_sealed([&](const SegmentMeta& meta) { return put_sealed(meta); }));
     std::vector<SegmentMeta> tail;  // which is open, and can wait
     for (TailSegment& segment : found.sealed_tail) VARVE_TRY(copy_tail(segment, tail));
     segments.insert(segments.end(), tail.begin(), tail.end());
     VARVE_TRY_ASSIGN(const ReplicaState::Shown now, read_shown());
-    if (now.cuts != shown.cuts)
+    if (now.cuts != cuts_)
       return overtaken(std::string(replica_name) +
                        ": the log's suffix was truncated during the copy; try again");
     if (manifest_.checkpoint && manifest_.start_offset > manifest_.checkpoint->offset)
@@ -181,6 +181,14 @@ class Snapshotter {
       return Error(Errc::offset_out_of_range,
                    "SnapshotOptions::offsets were deleted during the snapshot; pin them first");
     return complete(found.end);
+  }
+
+  // The pins are copied last. After a suffix truncation they would stand for other records.
+  Result<void> check_pins_fit(std::uint32_t epoch) const {
+    VARVE_TRY_ASSIGN(const PinList pins, read_all_pins(from_, manifest_.log));
+    VARVE_TRY_ASSIGN(const auto now, load_manifest(from_));
+    if (pins.empty() || !now || now->replicated || now->epoch() == epoch) return {};
+    return overtaken("the log's suffix was truncated during the copy; try again");
   }
 
   // Leaves out the segments that hold none of `wanted`.
@@ -302,6 +310,8 @@ class Snapshotter {
   // Whether it failed because the writer has changed since what the log consists of, or may have.
   bool was_replaced(const Error& error) const {
     if (error.code() == std::errc::resource_unavailable_try_again) return true;
+    // A replica cuts its files in place, also those that are mapped here.
+    if (const auto shown = read_shown(); shown && shown->cuts != cuts_) return true;
     if (!is_gone(error)) return false;
     const auto now = load_manifest(from_).value_or(std::nullopt);
     return now && now->generation != generation_;
@@ -470,11 +480,13 @@ class Snapshotter {
     manifest_.cleaned_offset = std::min(manifest_.cleaned_offset, manifest_.next_offset);
     manifest_.begin_epoch(epoch, manifest_.next_offset);
     manifest_.is_copy = options_.epoch == CopyEpoch::unique;
+    manifest_.stamp = 0;
     manifest_.replicated = manifest_.truncating = manifest_.has_values = manifest_.has_pins = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) {
       VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
       VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(from_, to_, manifest_));
+      VARVE_TRY(check_pins_fit(epoch - 1));
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
     }
@@ -491,6 +503,7 @@ class Snapshotter {
   Pacer pacer_;
   Manifest manifest_{};
   std::uint64_t generation_ = 0;  // of the log's, when it was looked at last
+  std::uint64_t cuts_ = 0;        // of a replica, by then
   bool copies_;                   // as nothing can be shared, or is to be
   std::map<std::uint64_t, std::shared_ptr<SegmentFile>> held_{};  // by id: what is to be copied
   SnapshotReport report_{};
@@ -507,8 +520,7 @@ Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& t
   const SnapshotOptions how{
       .time_percent = 100, .progress = options.progress, .epoch = options.epoch};
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(backup));
-  Mutex nobody_gives;
-  return Snapshotter(*view.storage, to, how, Options()).run(nobody_gives);
+  return Snapshotter(*view.storage, to, how, Options()).run();
 }
 
 }  // namespace
@@ -534,10 +546,10 @@ void detail::remove_log_files(StorageBackend& to) {
 }
 
 Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to,
-                                        const SnapshotOptions& options, Mutex& giving,
+                                        const SnapshotOptions& options,
                                         const Options& log_options) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = Snapshotter(from, to, options, log_options).run(giving);
+  auto report = Snapshotter(from, to, options, log_options).run();
   if (options.logger == nullptr) return report;
   const EventLog log(options.logger, from.describe());
   if (report)
@@ -551,10 +563,8 @@ Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to
 
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options) {
-  detail::Mutex nobody_gives;
   const auto view = detail::ReplayedView::of(from);
-  if (view && !view->damage)
-    return detail::snapshot(*view->storage, to, options, nobody_gives, Options());
+  if (view && !view->damage) return detail::snapshot(*view->storage, to, options, Options());
   const Error error =
       view ? detail::in_log(from, detail::journal_refusal(*view->damage)) : view.error();
   detail::EventLog(options.logger, from.describe())

@@ -4,7 +4,6 @@
 #include <cstdint>
 
 #include "varve/detail/base/dry_run.hpp"
-#include "varve/detail/base/mutex.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/options.hpp"
 #include "varve/snapshot.hpp"
@@ -14,12 +13,10 @@ namespace varve::inline v0::detail {
 // The default of SnapshotOptions::time_percent while the log has a running writer.
 inline constexpr std::uint32_t time_percent_beside_writer = 25;
 
-// As varve::snapshot(), with `giving` held while the log's files are read, but not during the
-// verification or while the logger hears of it. `log_options` have the log's clock, codecs and
-// cipher.
+// As varve::snapshot(), for files that need no journal. `log_options` have the log's clock, codecs
+// and cipher.
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
-                                const SnapshotOptions& options, Mutex& giving,
-                                const Options& log_options);
+                                const SnapshotOptions& options, const Options& log_options);
 
 // Rewrites the first segment of an uncommitted copy without the records below its start.
 Result<void> leave_out_head(StorageBackend& copy, Manifest& manifest, const Options& log_options,

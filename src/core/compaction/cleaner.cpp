@@ -1,7 +1,6 @@
 #include "compaction/cleaner.hpp"
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include "maintenance/log_holds.hpp"
@@ -18,7 +17,7 @@ namespace varve::inline v0::detail {
 
 namespace {
 
-// Whether a pass was given up for a snapshot or an image, which is no failure.
+// Whether a pass was given up for an image, which is no failure.
 bool is_busy(const Error& error) noexcept {
   return error.code() == std::errc::device_or_resource_busy;
 }
@@ -83,7 +82,7 @@ Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
   std::vector<SegmentMeta> sealed = versions_.current()->recorded();
   sealed.resize(compactable(how, sealed).size());
   const std::uint64_t end = sealed.empty() ? 0 : sealed.back().end_offset;
-  const Goal goal{how, end, Pace::free, true, options.dry_run, options.progress};
+  const Goal goal{how, end, Pace::free, options.dry_run, options.progress};
   CompactionReport all;
   for (bool first = true;; first = false) {
     const auto compacted = compact_once(goal);
@@ -127,7 +126,7 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     return {};
   }
   // Other logs wait for this thread, too.
-  if (versions_.locks.backup.is_locked() || !versions_.locks.compaction.try_lock()) {
+  if (!versions_.locks.compaction.try_lock()) {
     be_called_in(next, std::chrono::seconds(1));
     return {};
   }
@@ -164,7 +163,7 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   }
   const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
   const Progress nobody;
-  auto pass = compact_once({how, end, pace, false, false, nobody});
+  auto pass = compact_once({how, end, pace, false, nobody});
   if (!pass.has_value()) {
     if (pass.error() == Errc::closed) return {};
     if (is_busy(pass.error())) {
@@ -267,7 +266,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
     for (std::size_t i = group.first; i < group.last;) {
       const Compactor::Group part{i, std::min(i + at_once, group.last)};
       if (compactor.is_forgotten(compactor.segment(i++))) continue;
-      VARVE_TRY_ASSIGN(const auto made, rewrite(compactor, part, goal.asked_for));
+      VARVE_TRY_ASSIGN(const auto made, rewrite(compactor, part));
       if (!made) {  // retention was faster, and would be again if there were as much to write
         at_once = (at_once + 1) / 2;
         continue;
@@ -293,7 +292,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
 
 // Replaces these segments by one. Nullopt: the log has forgotten the first of them meanwhile.
 Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
-                                                  const Compactor::Group& group, bool asked_for) {
+                                                  const Compactor::Group& group) {
   const SegmentMeta& first = compactor.segment(group.first);
   VARVE_TRY(free_scratch_name(versions_, first));
   auto made = compactor.rewrite(group);
@@ -303,7 +302,7 @@ Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
     if (compactor.is_forgotten(first)) return std::optional<Rewritten>();
     return made.error();
   }
-  VARVE_TRY_ASSIGN(const bool replaced, replace(*made, asked_for));
+  VARVE_TRY_ASSIGN(const bool replaced, replace(*made));
   return replaced ? std::optional<Rewritten>(*std::move(made)) : std::nullopt;
 }
 
@@ -321,7 +320,7 @@ Result<void> Cleaner::rewrite_each(OffsetRange offsets, const Rewrite& rewrite_o
     VARVE_TRY(free_scratch_name(versions_, meta));
     const auto made = rewrite_one(meta);
     if (made) {
-      VARVE_TRY(replace(*made, /*asked_for=*/true));
+      VARVE_TRY(replace(*made));
       continue;
     }
     const MutexLock lock(versions_.locks.change);
@@ -364,32 +363,9 @@ void Cleaner::discard_rewritten(const SegmentMeta& first) {
   if (!versions_.is_retired()) (void)core_.storage->remove(compact_name({first.base_offset}));
 }
 
-// Waits until no snapshot shares files that are to be replaced. That may take hours. Who closes the
-// log must not wait for it, nor, unless the host asked for this pass, the thread that compacts the
-// other logs, too: it comes again later, and the lock is not taken. Nor must a change that waits for
-// this pass, because the snapshot's progress function may have asked for it.
-bool Cleaner::lock_files(bool asked_for) {
-  constexpr int looks_unasked = 100;
-  for (int looks = 0; !versions_.locks.backup.try_lock(); ++looks) {
-    if (core_.closed.load() || core_.compaction_suspended.load()) return false;
-    if (looks >= looks_unasked && (!asked_for || core_.compactions_waiting != 0)) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return true;
-}
-
 // Makes a rewritten segment part of the log, in place of those that it replaces. False: the log has
 // forgotten some of them.
-Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
-  if (!lock_files(asked_for)) {
-    const MutexLock lock(versions_.locks.change);
-    discard_rewritten(made.meta);
-    if (core_.closed.load())
-      return Error(Errc::closed, "compaction stopped because the log was closed");
-    return Error(std::make_error_code(std::errc::device_or_resource_busy),
-                 "a snapshot is in progress; compact again when it has finished");
-  }
-  const MutexLock no_snapshot(versions_.locks.backup, std::adopt_lock);
+Result<bool> Cleaner::replace(const Rewritten& made) {
   const MutexLock lock(versions_.locks.change);
   VersionEdit edit = rewrite_edit(*versions_.current(), made.meta, made.replaced);
   if (!core_.replicated) edit.compared_offset = made.compared_offset;  // a replica has its prefix

@@ -60,7 +60,6 @@ class Cleaner final : public Feature {
     const Compaction& how;
     std::uint64_t end = 0;  // of the segments that may be compacted
     Pace pace = Pace::free;
-    bool asked_for = false;  // the host waits for it
     bool dry_run = false;
     const Progress& progress;
   };
@@ -74,13 +73,10 @@ class Cleaner final : public Feature {
       VARVE_REQUIRES(versions_.locks.compaction);
   Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed)
       VARVE_REQUIRES(versions_.locks.compaction);
-  Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group,
-                                           bool asked_for);
+  Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group);
   Result<void> check_released(const SegmentMeta& meta, std::uint64_t end) const;
   Result<void> note_done(const Compactor::Done& done) VARVE_REQUIRES(versions_.locks.compaction);
-  bool lock_files(bool asked_for)
-      VARVE_LOCKING(try_acquire_capability(true, versions_.locks.backup));
-  Result<bool> replace(const Rewritten& made, bool asked_for);
+  Result<bool> replace(const Rewritten& made);
   void discard_rewritten(const SegmentMeta& first) VARVE_REQUIRES(versions_.locks.change);
   void tell_compacted(const CompactionReport& report) const;
   void tell_recovered();

@@ -115,7 +115,6 @@ Result<SnapshotReport> Log::snapshot(const std::filesystem::path& directory,
 
 Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& options) const {
   const std::shared_ptr<detail::LogCore>& core = impl_->core;
-  std::unique_ptr<Pin::Impl> kept;
   VARVE_TRY(impl_->check_open());
   VARVE_TRY(impl_->await_queued());
   SnapshotOptions how = options;
@@ -123,8 +122,6 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   if (impl_->appender) {
     // Not every storage can tell that it has a writer.
     if (!how.time_percent) how.time_percent = detail::time_percent_beside_writer;
-    kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
-                                       /*is_snapshot=*/true);
     if (auto ready = impl_->prepare_snapshot(); !ready) {
       detail::EventLog(how.logger, core->storage->describe())
           .write_error(detail::events::snapshot_failed, ready.error(), to.describe());
@@ -133,7 +130,7 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   }
   if (impl_->journal_damage)
     return detail::in_log(*core->storage, detail::journal_refusal(*impl_->journal_damage));
-  return detail::snapshot(*core->storage, to, how, core->locks.backup, core->options);
+  return detail::snapshot(*core->storage, to, how, core->options);
 }
 
 // Makes durable what there is, and records what is sealed.

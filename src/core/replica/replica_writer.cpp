@@ -335,10 +335,6 @@ Result<void> ReplicaWriter::install_image() {
 Result<void> ReplicaWriter::install_received() {
   if (!receiver_ || !receiver_->is_complete() || receiver_->end().next_offset < committed().value)
     return Error(Errc::invalid_argument, "the image is incomplete, or lacks committed records");
-  if (!versions_.locks.backup.try_lock())
-    return Error(std::make_error_code(std::errc::device_or_resource_busy),
-                 "a snapshot is in progress");
-  MutexLock no_snapshot(versions_.locks.backup, std::adopt_lock);
   if (expects_plain_text() && receiver_->has_encrypted_data()) VARVE_TRY(note_encrypted_data());
   for (const CipherKeyName key : receiver_->key_names()) VARVE_TRY(answer_state(keys_->list(key)));
   VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
@@ -352,7 +348,6 @@ Result<void> ReplicaWriter::install_received() {
     commit({receiver_->end().next_offset});
     return {};
   });
-  no_snapshot.unlock();
   if (!changes) return answer(changes.error());
   state_->raise_synced_index(end().index);
   const auto received = receiver_->checkpoint();

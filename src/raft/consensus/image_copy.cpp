@@ -133,8 +133,7 @@ void ImageCopy::install(const Forgotten& end, std::uint64_t term) {
         if (job->prepared && installed)
           note_installed(end);
         else if (installed || installed.error() == Errc::no_space ||
-                 installed.error() == Errc::invalid_argument ||
-                 installed.error().code() == std::errc::device_or_resource_busy)
+                 installed.error() == Errc::invalid_argument)
           give_up(job->prepared ? installed : job->prepared);  // the log is unchanged
         else
           context_.control.fail(installed.error());
