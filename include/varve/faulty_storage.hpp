@@ -54,7 +54,9 @@ struct PowerCut {
 // what of the inner storage is durable, so that it can play a loss of power. Thread-safe.
 //
 // A failed sync behaves as Linux does it: the unsynced bytes stay visible, but the medium keeps the
-// old ones and a later sync of the same file reports success without writing them.
+// old ones and a later sync of the same file reports success without writing them. As on ext4, a
+// page that was blank on the medium then stays blank whatever is written to it, until
+// write_uncached(), a truncation, or drop_cache() without a mapping takes it out of the cache.
 class VARVE_EXPORT FaultyStorage final : public StorageBackend {
  public:
   explicit FaultyStorage(std::shared_ptr<StorageBackend> inner);
@@ -105,6 +107,8 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
   Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override;
   bool has_running_writer() const override;
   Result<std::unique_ptr<WriterTurn>> queue_for_lock() override;
+  std::uint64_t stamp() const override;
+  std::uint64_t renew_stamp() override;
 
   struct State;  // shared with the files it opened
 

@@ -100,11 +100,12 @@ class FaultyMapping final : public StorageMapping {
         life_(life),
         inner_(std::move(inner)),
         mode_(mode) {
-    if (mode_ == MapMode::read) return;
-    inode_->add_window(this, inner_->data(), inner_->size());
+    if (mode_ != MapMode::read) inode_->add_window(this, inner_->data(), inner_->size());
+    inode_->add_mapping();
   }
 
   ~FaultyMapping() override {
+    inode_->remove_mapping();
     if (mode_ != MapMode::read) inode_->remove_window(this);
   }
 
@@ -169,7 +170,10 @@ class FaultyFile final : public StorageFile {
   Result<void> write_out_range(Position begin, Position end) const override {
     return inner_->write_out_range(begin, end);
   }
-  void drop_cache() const noexcept override { inner_->drop_cache(); }
+  void drop_cache() const noexcept override {
+    inner_->drop_cache();
+    if (!inode_->is_mapped()) inode_->evicted();
+  }
 
   Result<void> write_at(Position position, Bytes data) override {
     const Call call = begin(StorageOp::write);
@@ -177,6 +181,12 @@ class FaultyFile final : public StorageFile {
     if (call.half_done) static_cast<void>(write(position, data.first(data.size() / 2)));
     return *call.error;
   }
+
+  Result<void> write_uncached(Position position, Bytes data) override {
+    inode_->evicted(position.value, position.value + data.size());
+    return write_at(position, data);
+  }
+  bool has_direct_io() const override { return true; }
 
   Result<void> allocate(std::uint64_t size) override {
     const Call call = begin(StorageOp::allocate);
@@ -457,6 +467,9 @@ Result<void> FaultyStorage::sync_names() {
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock() {
   return detail::FaultyLock::take(state_, std::nullopt);
 }
+
+std::uint64_t FaultyStorage::stamp() const { return state_->inner->stamp(); }
+std::uint64_t FaultyStorage::renew_stamp() { return state_->inner->renew_stamp(); }
 
 Result<std::unique_ptr<WriterTurn>> FaultyStorage::queue_for_lock() {
   return state_->inner->queue_for_lock();

@@ -50,6 +50,11 @@ void Inode::truncated(std::uint64_t size) {
   image_.truncated(size);
 }
 
+void Inode::evicted(std::uint64_t begin, std::uint64_t end) noexcept {
+  const std::lock_guard lock(mutex_);
+  image_.evicted(begin, end);
+}
+
 Result<void> Inode::synced(bool success) {
   const std::lock_guard lock(mutex_);
   if (reader_ == nullptr) return {};  // only ever opened for reading
@@ -199,6 +204,7 @@ Result<bool> SimulatedDisk::resize_if_exclusive(Inode& inode, StorageFile& file,
   const std::lock_guard lock(inode.mutex_);
   inode.reader_.reset();
   auto resized = file.resize_if_exclusive(size);
+  if (resized.value_or(false)) inode.image_.evicted(0, UINT64_MAX);
   if (resized.value_or(false) && size < before) inode.image_.truncated(size);
   VARVE_TRY_ASSIGN(inode.reader_, inner_->open(inode.name_, OpenMode::read));
   return resized;

@@ -2,6 +2,7 @@
 // power would leave.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -33,9 +34,15 @@ class Inode {
   void add_window(const void* owner, const std::byte* data, std::size_t size);
   void remove_window(const void* owner);
 
+  // Mappings of either mode, which keep the file's pages in the cache.
+  void add_mapping() noexcept { ++mappings_; }
+  void remove_mapping() noexcept { --mappings_; }
+  bool is_mapped() const noexcept { return mappings_ != 0; }
+
   // What was done to the file; see SimulatedFile.
   void changed(std::uint64_t begin, std::uint64_t end, bool rewritten);
   void truncated(std::uint64_t size);
+  void evicted(std::uint64_t begin = 0, std::uint64_t end = UINT64_MAX) noexcept;
   Result<void> synced(bool success);
   void show_medium(std::uint64_t position, std::span<std::byte> bytes);
 
@@ -55,6 +62,7 @@ class Inode {
 
   std::string name_;
   bool tracked_ = false;  // if not, the inner storage holds what is durable; guarded as the name is
+  std::atomic<std::size_t> mappings_{0};
 
   std::mutex mutex_;  // guards what follows
   std::unique_ptr<StorageFile> reader_;

@@ -68,12 +68,18 @@ void SimulatedFile::changed(std::uint64_t begin, std::uint64_t end, bool rewritt
 
 void SimulatedFile::truncated(std::uint64_t size) {
   truncated_ = std::min(size, truncated_.value_or(size));
+  unwritten_.erase(unwritten_.lower_bound((size + page_bytes - 1) / page_bytes), unwritten_.end());
   lost_.erase(lost_.lower_bound((size + sector_bytes - 1) / sector_bytes), lost_.end());
   // The sector that was cut through keeps its place among those that were lost.
   if (const auto last = lost_.find(size / sector_bytes); last != lost_.end()) {
     std::fill(last->second.begin() + static_cast<std::ptrdiff_t>(size % sector_bytes),
               last->second.end(), std::byte{0});
   }
+}
+
+void SimulatedFile::evicted(std::uint64_t begin, std::uint64_t end) {
+  unwritten_.erase(unwritten_.lower_bound(begin / page_bytes),
+                   unwritten_.lower_bound(end / page_bytes));
 }
 
 void SimulatedFile::put(std::uint64_t page, const Page& bytes) {
@@ -123,15 +129,20 @@ Result<void> SimulatedFile::visit_changes(const Seen& seen, Visit visit) {
 }
 
 bool SimulatedFile::is_lost(std::uint64_t sector, Bytes seen) const {
+  if (unwritten_.contains(sector * sector_bytes / page_bytes)) return true;
   const auto lost = lost_.find(sector);
   return lost != lost_.end() && same(seen, lost->second);
+}
+
+void SimulatedFile::lose(std::uint64_t sector, Bytes seen) {
+  std::copy(seen.begin(), seen.end(), lost_[sector].begin());
 }
 
 Result<void> SimulatedFile::synced(const Seen& seen) {
   if (truncated_) shorten(*truncated_);
   truncated_.reset();
   auto done = visit_changes(seen, [this](std::uint64_t sector, Bytes bytes) {
-    if (is_lost(sector, bytes)) return;
+    if (is_lost(sector, bytes)) return lose(sector, bytes);
     lost_.erase(sector);
     put_sector(sector, bytes);
   });
@@ -144,9 +155,11 @@ Result<void> SimulatedFile::synced(const Seen& seen) {
 }
 
 Result<void> SimulatedFile::sync_failed(const Seen& seen) {
-  return visit_changes(seen, [this](std::uint64_t sector, Bytes bytes) {
-    std::copy(bytes.begin(), bytes.end(), lost_[sector].begin());
-  });
+  const std::uint64_t end = std::min(changed_end_, seen.size);
+  for (std::uint64_t page = changed_begin_ / page_bytes; page * page_bytes < end; ++page)
+    if (!pages_.contains(page) || page * page_bytes >= truncated_.value_or(end))
+      unwritten_.insert(page);
+  return visit_changes(seen, [this](std::uint64_t sector, Bytes bytes) { lose(sector, bytes); });
 }
 
 void SimulatedFile::show_medium(std::uint64_t position, std::span<std::byte> bytes) const {
@@ -161,6 +174,11 @@ void SimulatedFile::show_medium(std::uint64_t position, std::span<std::byte> byt
     if (truncated_) blank_from(durable, begin / page_bytes * page_bytes, *truncated_);
     std::copy_n(durable.begin() + static_cast<std::ptrdiff_t>(begin % page_bytes), sector_bytes,
                 sector.begin());
+  }
+  for (auto page = unwritten_.lower_bound((position + page_bytes - 1) / page_bytes);
+       page != unwritten_.end() && *page * page_bytes < end; ++page) {
+    const auto rest = bytes.subspan(static_cast<std::size_t>(*page * page_bytes - position));
+    std::fill_n(rest.begin(), std::min(rest.size(), page_bytes), std::byte{0});
   }
 }
 
@@ -181,6 +199,7 @@ Result<void> SimulatedFile::cut(const Seen& seen, const Dice& dice) {
   if (keep_size) size_ = seen.size;
   shorten(size_);
   lost_.clear();
+  unwritten_.clear();
   truncated_.reset();
   changed_begin_ = changed_end_ = 0;
   return {};

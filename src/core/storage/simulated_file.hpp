@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 
@@ -57,9 +58,13 @@ class SimulatedFile {
   void truncated(std::uint64_t size);
 
   // A sync that succeeded, and one that failed: of a failed one the system forgets what it had to
-  // write, so those sectors never become durable unless they are changed again.
+  // write, so those sectors never become durable unless they are changed again. A page that is blank
+  // on the disk may never have been written. As on ext4, it then stays blank until it is evicted.
   Result<void> synced(const Seen& seen);
   Result<void> sync_failed(const Seen& seen);
+
+  // The pages in [begin, end) have left the cache.
+  void evicted(std::uint64_t begin, std::uint64_t end);
 
   // Puts what the medium holds in place of what programs see in `bytes`, which stand at `position`:
   // the old bytes of sectors whose sync failed.
@@ -78,6 +83,7 @@ class SimulatedFile {
   void put_sector(std::uint64_t sector, Bytes bytes);
   void shorten(std::uint64_t size);
   bool is_lost(std::uint64_t sector, Bytes seen) const;
+  void lose(std::uint64_t sector, Bytes seen);
 
   // Calls visit(sector, seen bytes) for each sector that differs from what would be durable if the
   // truncations so far were.
@@ -87,6 +93,7 @@ class SimulatedFile {
   std::uint64_t size_ = 0;
   std::map<std::uint64_t, Page> pages_;
   std::map<std::uint64_t, Sector> lost_;    // as they were seen when their sync failed
+  std::set<std::uint64_t> unwritten_;       // pages through which nothing reaches the disk
   std::optional<std::uint64_t> truncated_;  // the shortest the file has been since it was synced
   std::uint64_t changed_begin_ = 0;         // outside of [begin, end) nothing differs
   std::uint64_t changed_end_ = 0;
