@@ -49,7 +49,19 @@ inline Disk after_kill(const FaultyStorage& disk) {
   return disk.copy_after_kill(std::make_shared<NamedMemory>(disk.describe())).value();
 }
 
-enum class Crash : std::uint8_t { kill, power_loss };
+// The write-back of every segment and ring had failed.
+inline Disk after_failed_writes(const FaultyStorage& disk) {
+  Disk left = after_kill(disk);
+  const auto entries = left->list().value();
+  for (const FileEntry& entry : entries) {
+    if (!entry.name.ends_with(".log") && !entry.name.ends_with(".ring")) continue;
+    left->inject({.ops = {StorageOp::sync}});
+    (void)left->open(entry.name, OpenMode::read).value()->sync();
+  }
+  return left;
+}
+
+enum class Crash : std::uint8_t { kill, kill_after_failed_writes, power_loss };
 
 struct Disks {
   std::vector<Disk> logs{};
@@ -71,6 +83,7 @@ struct Disks {
   // Returns copies. Each disk loses its own share of the unsynced changes.
   Disks after(Crash crash, Random& random) const {
     const auto copy = [&](const FaultyStorage& disk) {
+      if (crash == Crash::kill_after_failed_writes) return after_failed_writes(disk);
       return crash == Crash::kill ? after_kill(disk) : after_power_loss(disk, draw_cut(random));
     };
     Disks left;

@@ -85,6 +85,9 @@ class RestartCheck {
   Crashed crash(const Machine& machine, const std::string& where, int earlier) {
     const int crashes = earlier + 1;
     const bool kills = crashes < crashes_max && random_.one_in(crashes == 1 ? 2 : 5);
+    if (kills && random_.one_in(4))
+      return {machine.after(Crash::kill_after_failed_writes, random_),
+              where + ", killed after failed writes", crashes, false};
     return {machine.after(kills ? Crash::kill : Crash::power_loss, random_),
             where + (kills ? ", killed" : ", power lost"), crashes, crashes > 1 && !kills};
   }

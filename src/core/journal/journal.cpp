@@ -65,7 +65,8 @@ struct Journal::Impl final : detail::OpenJournal {
 
   [[gnu::cold]] Result<detail::Recovered> recover(StorageBackend& log, StorageLock& lock,
                                                   const Options& options) override {
-    VARVE_TRY_ASSIGN(const std::uint64_t lease, detail::replay_journal(log, this));
+    VARVE_TRY_ASSIGN(const detail::Replayed replayed, detail::replay_journal(log, this));
+    const std::uint64_t lease = replayed.lease;
     VARVE_TRY(detail::sync_before_release(store, log, lease));
     VARVE_TRY_ASSIGN(
         detail::Recovered recovered,

@@ -16,6 +16,7 @@
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/byte_source.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/codec.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/spare_file.hpp"
@@ -216,6 +217,7 @@ Result<PinList> PinFile::recover() {
   VARVE_TRY_ASSIGN(const Bytes content, disk.at({0}, size));
   VARVE_TRY_ASSIGN(PinCopies found, decode_pin_file(content.first(size), log_));
   if (!is_marked) (void)file->allocate(size);  // a copy of the file may have holes or shared blocks
+  if (!is_marked) VARVE_TRY(renew_pages(*file, {0}, {size}));
   generation_ = found.latest.generation;
   valid_slot_ = found.slot;
   slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;

@@ -13,6 +13,7 @@
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/store/byte_source.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/codec.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/spare_file.hpp"
@@ -158,6 +159,7 @@ Result<void> ValueFile::recover(StorageFile& file) {
   const Bytes content = window.first(cached.size());
   VARVE_TRY_ASSIGN(ValueCopies found, decode_value_file(content, log_));
   (void)file.allocate(cached.size());  // a copy of the file may have holes or shared blocks
+  VARVE_TRY(written(renew_pages(file, {0}, {cached.size()})));
   generation_ = found.latest.generation;
   slot_bytes_ = cached.size() / value_slots;
   pair_ = found.pair;

@@ -12,6 +12,7 @@
 #include "varve/detail/base/assert.hpp"
 #include "varve/detail/journal/round_buffer.hpp"
 #include "varve/detail/replay/ring_scan.hpp"
+#include "varve/detail/store/checked_write.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -44,7 +45,10 @@ class RingWriter {
                                                     RingOptions options, RingContents& found) {
     VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::write));
     std::unique_ptr<RingWriter> ring(new RingWriter(storage, std::move(files), options));
-    for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->sync(file));
+    for (const std::uint32_t file : {0u, 1u}) {
+      VARVE_TRY(ring->sync(file));
+      ring->files_.file(file).drop_cache();  // the last writer may have left unwritten pages
+    }
     VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
     if (found.damage.empty() && !found.is_last_proven) {
       VARVE_TRY_ASSIGN(const bool is_stored, ring->store_again(found.last));
@@ -195,8 +199,10 @@ class RingWriter {
     if (parse_round_header(stored, files_.id(), round.position) != round.header ||
         !is_whole_body(round.header, stored.subspan(round_header_bytes)))
       return false;
-    VARVE_TRY(file.write_at({round.position}, blocks));
+    VARVE_TRY(direct_io_ ? write_pages(file, {round.position}, blocks)
+                         : file.write_at({round.position}, blocks));
     VARVE_TRY(sync(round.file));
+    if (direct_io_) VARVE_TRY(check_pages(file, {round.position}, blocks));
     return true;
   }
 
@@ -224,6 +230,9 @@ class RingWriter {
   Result<void> open_proof(OpenMode mode) {
     VARVE_TRY_ASSIGN(proof_file_, storage_.open(ring_proof_name, mode));
     VARVE_TRY(proof_file_->allocate(ring_block_bytes));
+    proof_file_->drop_cache();
+    if (mode == OpenMode::write && direct_io_)
+      VARVE_TRY(renew_pages(*proof_file_, {0}, {ring_block_bytes}));
     VARVE_TRY_ASSIGN(auto mapping, proof_file_->map(ring_block_bytes, MapMode::read_write));
     VARVE_TRY(mapping->populate({0}, {ring_block_bytes}));
     proof_ = std::move(mapping);

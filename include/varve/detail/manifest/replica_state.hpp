@@ -20,6 +20,7 @@
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_format.hpp"
 #include "varve/detail/manifest/sync_marks.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/replicator.hpp"
@@ -160,7 +161,9 @@ inline Result<Latest> ReplicaState::read_durable(const StorageBackend& storage, 
       return latest;
   }
   VARVE_TRY(file.sync());
-  return read_latest(file);
+  VARVE_TRY_ASSIGN(Latest latest, read_latest(file));
+  VARVE_TRY(renew_pages(file, {0}, {latest.layout.file_bytes}));
+  return latest;
 }
 
 // Recovery has made an unclean manifest durable. A closed log has no marks: it may be replaced by a

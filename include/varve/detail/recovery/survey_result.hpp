@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -38,10 +39,34 @@ struct Survey {
   std::optional<Damage> checkpoint_damage{};
 };
 
+// What a journal's replay has stored.
+struct Replayed {
+  std::uint64_t lease = 0;                   // 0: the log has none
+  std::map<std::uint64_t, Position> ends{};  // of the frames, by their segment's id
+};
+
+// Replayed frames were durable, so a defect before their end is no torn tail. Adds it to `lost`.
+void require_replayed(Survey& found, const Replayed& replayed);
+
 RecoveryReport report_of(const Survey& found);
 
 // The offset below which all records are known to have been durable: exact, or a little less.
 std::uint64_t durable_offset_of(const Survey& found);
+
+inline void require_replayed(Survey& found, const Replayed& replayed) {
+  if (!found.lost.empty()) return;
+  for (const TailSegment& segment : found.tail) {
+    const auto end = replayed.ends.find(segment.meta.id);
+    const Position reached = segment.chained ? segment.scan.end.position : Position{};
+    if (end == replayed.ends.end() || reached >= end->second) continue;
+    const Offset next{found.end.next_offset};
+    found.lost.push_back({segment.meta.name(),
+                          reached,
+                          end->second,
+                          {next, std::max(next, Offset{segment.scan.far_end.next_offset})},
+                          "the log ends before the records that its journal has restored"});
+  }
+}
 
 inline RecoveryReport report_of(const Survey& found) {
   RecoveryReport report;

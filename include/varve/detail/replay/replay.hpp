@@ -18,7 +18,9 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/recovery/damage.hpp"
+#include "varve/detail/recovery/survey_result.hpp"
 #include "varve/detail/replay/stored_journal.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/memory_storage.hpp"
 
 namespace varve::inline v0::detail {
@@ -110,15 +112,20 @@ class JournaledFrames {
     return {};
   }
 
-  // Also writes what the files show already: after a failed sync, the disk may not have it.
+  // Returns once the frames were read from the disk: after a failed sync, only the cache has them.
   Result<void> write_to(StorageBackend& storage) const {
     for (const auto& [segment, runs] : segments_) {
       VARVE_TRY_ASSIGN(const auto file, open_segment(storage, segment, OpenMode::write));
       if (!file) continue;
       VARVE_TRY(write_runs(runs, *file, *file->file));
-      VARVE_TRY(file->file->sync());
     }
     return {};
+  }
+
+  Replayed replayed() const {
+    Replayed all{lease()};
+    for (const auto& [segment, runs] : segments_) all.ends[segment.second] = end_of(runs);
+    return all;
   }
 
   // Returns complete copies in memory of the segments that lack frames, or null if none does.
@@ -212,28 +219,35 @@ class JournaledFrames {
     });
   }
 
+  // A segment has at least one run.
+  static Position end_of(const std::vector<Run>& runs) {
+    return {std::ranges::max_element(runs, {}, &Run::end)->end()};
+  }
+
   static Result<void> write_runs(const std::vector<Run>& runs, const SegmentFile& segment,
                                  StorageFile& to) {
-    for (const Run& run : runs) {
-      if (run.position < segment_header_bytes || !can_go_on(segment.header, {run.end()}))
-        return damage_error(segment.name, "the journal has frames outside the segment");
-      // The file's size may not have been durable either, and readers look at the next header.
-      VARVE_TRY(to.allocate(whole_pages(run.end() + frame_header_bytes + end_frame_bytes)));
-      VARVE_TRY(to.write_at({run.position}, run.data));
-    }
-    if (!segment.header.is_reused() || runs.empty()) return {};
-    return blank_old_header(segment, to, {std::ranges::max_element(runs, {}, &Run::end)->end()});
+    const Position end = end_of(runs);
+    if (std::ranges::min_element(runs, {}, &Run::position)->position < segment_header_bytes ||
+        !can_go_on(segment.header, end))
+      return damage_error(segment.name, "the journal has frames outside the segment");
+    // The file's size may not have been durable either, and readers look at the next header.
+    VARVE_TRY(to.allocate(whole_pages(end.value + frame_header_bytes + end_frame_bytes)));
+    VARVE_TRY(to.sync());
+    for (const Run& run : runs) VARVE_TRY(restore_range(to, {run.position}, run.data));
+    return segment.header.is_reused() ? blank_old_header(segment, to, end) : Result<void>();
   }
 
   // The journal lacks the open frame after its last one. Old bytes there would look like a torn tail.
   static Result<void> blank_old_header(const SegmentFile& segment, StorageFile& to, Position at) {
-    alignas(frame_alignment) std::array<std::byte, frame_header_bytes> stored{};
-    VARVE_TRY(to.read_at(at, stored));
+    VARVE_TRY_ASSIGN(const std::uint64_t size, to.size());
+    MediumSource disk(to, segment.name, size, direct_io_alignment);
+    VARVE_TRY_ASSIGN(const Bytes stored, disk.at(at, frame_header_bytes));
+    if (stored.size() < frame_header_bytes)
+      return damage_error(segment.name, too_short(size, at.value + frame_header_bytes));
     const FrameHeader header = load_frame_header(stored.data());
-    MemorySource unread;
-    const FrameReader frames(unread, segment.header.salt);
+    const FrameReader frames(disk, segment.header.salt);
     if (frames.valid_header(header, at) || frames.valid_open_header(header, at)) return {};
-    return to.write_zeros(at, at + frame_header_bytes);
+    return restore_range(to, at, std::array<std::byte, frame_header_bytes>{});
   }
 
   Manifest manifest_{};
@@ -248,13 +262,13 @@ inline Error journal_refusal(const Damage& damage) {
                  "run `varve salvage` to continue without it");
 }
 
-// For the holder of the log's lock. Returns the log's lease, or 0.
-inline Result<std::uint64_t> replay_journal(StorageBackend& storage, const OpenJournal* open) {
+// For the holder of the log's lock.
+inline Result<Replayed> replay_journal(StorageBackend& storage, const OpenJournal* open) {
   VARVE_TRY_ASSIGN(const auto frames, JournaledFrames::load(storage, open));
   if (frames.damage()) return journal_refusal(*frames.damage());
   VARVE_TRY(frames.check_lengths(storage));
   VARVE_TRY(frames.write_to(storage));
-  return frames.lease();
+  return frames.replayed();
 }
 
 }  // namespace varve::inline v0::detail
