@@ -147,7 +147,8 @@ class VARVE_EXPORT StorageFile {
   // Shortens the file to `size`, if it is longer, provided that this object is the only way to it:
   // it has one name, and no other descriptor or mapping in any process. Otherwise changes nothing and
   // returns false. In doubt returns an error, as the default does. The log then never overwrites or
-  // shrinks a file that has held a sealed segment; see Options::reuse_segments.
+  // shrinks a file that has held a sealed segment; see Options::reuse_segments. It overwrites one
+  // only after a call that had nothing to shorten, so an error there forbids only that.
   virtual Result<bool> resize_if_exclusive(std::uint64_t size);
 
   // Like write_zeros(), with the same threading rules, but may free the room of the bytes instead,

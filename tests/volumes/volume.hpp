@@ -22,11 +22,18 @@ namespace varve::test {
 struct OnExt4 {
   static constexpr const char* size = "100M";
   static constexpr const char* mkfs = "mkfs.ext4 -q -F -b 4096";
+  static constexpr const char* options = "loop";
 };
 struct OnXfs {
   static constexpr const char* size = "300M";  // the least that mkfs.xfs accepts
   static constexpr const char* mkfs = "mkfs.xfs -q";
+  static constexpr const char* options = "loop";
 };
+
+inline bool run_shell(const std::string& command) {
+  std::FILE* const shell = ::popen(command.c_str(), "w");
+  return shell != nullptr && ::pclose(shell) == 0;
+}
 
 // The first one moves the process into its own mount namespace, which threads that already run
 // would not see. So every test of this program begins with one. While it lives, the process is an
@@ -36,13 +43,14 @@ class Volume {
   static constexpr std::uint64_t free_bytes = 24u << 20;
 
   template <class FileSystem>
-  explicit Volume(FileSystem) : is_mounted_(mount(FileSystem::size, FileSystem::mkfs)) {
+  explicit Volume(FileSystem, std::uint64_t available_bytes = free_bytes)
+      : is_mounted_(mount(FileSystem::size, FileSystem::mkfs, FileSystem::options)) {
     if (!is_mounted_) {
       WARN("skipped: this needs root, a loop device and " << FileSystem::mkfs);
       return;
     }
     other_ = ::open(path("other").c_str(), O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
-    ballast_bytes_ = static_cast<off_t>(std::filesystem::space(root_).available - free_bytes);
+    ballast_bytes_ = static_cast<off_t>(std::filesystem::space(root_).available - available_bytes);
     REQUIRE(::fallocate(other_, 0, 0, ballast_bytes_) == 0);
     REQUIRE(::chmod(root_.c_str(), 0777) == 0);
     REQUIRE(::seteuid(nobody) == 0);
@@ -75,7 +83,14 @@ class Volume {
     ::setfsuid(nobody);
   }
 
-  // It gives back what fill() has taken.
+  // It takes or gives back space, until so much is free.
+  void leave(std::uint64_t bytes) const {
+    empty();
+    const std::uint64_t available = std::filesystem::space(root_).available;
+    REQUIRE(::fallocate(other_, 0, ballast_bytes_, static_cast<off_t>(available - bytes)) == 0);
+  }
+
+  // It gives back what it has taken.
   void empty() const {
     REQUIRE(::ftruncate(other_, ballast_bytes_) == 0);
     REQUIRE(::syncfs(other_) == 0);
@@ -94,15 +109,13 @@ class Volume {
   static constexpr uid_t nobody = 65534;
 
   // The image is in memory, where syncs take no time.
-  bool mount(const std::string& size, const std::string& mkfs) const {
+  bool mount(const std::string& size, const std::string& mkfs, const std::string& options) const {
     static const bool owns_mounts = ::getuid() == 0 && leave_mounts();
     if (!owns_mounts || ::seteuid(0) != 0 || !mount_tmpfs(directory_.path(), "mode=755"))
       return false;
-    const std::string command = "cd '" + directory_.path().string() +
-                                "' && PATH=$PATH:/sbin && mkdir mount && truncate -s " + size +
-                                " image && " + mkfs + " image && mount -o loop image mount";
-    std::FILE* const shell = ::popen(command.c_str(), "w");
-    return shell != nullptr && ::pclose(shell) == 0;
+    return run_shell("cd '" + directory_.path().string() +
+                     "' && PATH=$PATH:/sbin && mkdir mount && truncate -s " + size + " image && " +
+                     mkfs + " image && mount -o " + options + " image mount");
   }
 
   const TempDir directory_;

@@ -1,6 +1,7 @@
 // The platform layer for Linux, with glibc or musl.
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/fiemap.h>
 #include <linux/futex.h>
 #include <sched.h>
 #include <sys/eventfd.h>
@@ -33,8 +34,19 @@ namespace {
 
 static_assert(sizeof(std::atomic<std::uint32_t>) == sizeof(std::uint32_t));
 
-constexpr int ext4_type = 0xEF53;
-constexpr int xfs_type = 0x58465342;
+constexpr std::uint32_t ext4_type = 0xEF53;
+constexpr std::uint32_t xfs_type = 0x58465342;
+constexpr std::uint32_t btrfs_type = 0x9123683E;
+constexpr std::uint32_t zfs_type = 0x2FC12FC1;
+constexpr std::uint32_t bcachefs_type = 0xCA451A4E;
+constexpr std::uint32_t tmpfs_type = 0x01021994;
+constexpr std::uint32_t overlayfs_type = 0x794C7630;
+
+// Zero if that is unknown.
+std::uint32_t file_system_of(int fd) noexcept {
+  struct statfs status {};
+  return ::fstatfs(fd, &status) == 0 ? static_cast<std::uint32_t>(status.f_type) : 0;
+}
 
 long futex(const void* word, int operation, std::uint32_t value, const timespec* time) noexcept {
   return ::syscall(SYS_futex, word, operation, value, time, nullptr, FUTEX_BITSET_MATCH_ANY);
@@ -96,37 +108,50 @@ std::optional<bool> has_fast_commit_feature(int fd) noexcept {
   return (parameters[compatible_features] & fast_commit) != 0;
 }
 
-// An ext4's statistics of fast commits are all zero without that feature. A service's sandbox may
-// hide them.
-std::optional<bool> has_counted_fast_commits(const char* device) noexcept {
+using DeviceName = std::array<char, 1024>;
+
+// The name under which /proc/fs/ext4 lists the file's device, in `buffer`, or null.
+const char* device_of(int fd, DeviceName& buffer) noexcept {
+  struct stat status {};
+  if (::fstat(fd, &status) != 0) return nullptr;
   std::array<char, 128> path{};
-  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/fc_info", device);
+  (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
+                      minor(status.st_dev));
+  if (::readlink(path.data(), buffer.data(), buffer.size() - 1) <= 0) return nullptr;
+  const char* const slash = std::strrchr(buffer.data(), '/');
+  return slash != nullptr ? slash + 1 : nullptr;
+}
+
+// Applies `test` to the text of a file in /proc/fs/ext4, which a service's sandbox may hide.
+// Nullopt: see errno.
+std::optional<bool> test_ext4_file(const char* device, const char* name,
+                                   bool (*test)(std::string_view)) noexcept {
+  std::array<char, 128> path{};
+  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/%.16s", device, name);
   const int file = ::open(path.data(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) {
-    if (errno != ENOENT) return std::nullopt;
-    // Linux before 5.10 has neither the feature nor that file, but it has the one beside it.
-    (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/options", device);
-    struct stat status {};
-    return ::stat(path.data(), &status) == 0 ? std::optional(false) : std::nullopt;
-  }
-  std::array<char, 1024> text{};
+  if (file < 0) return std::nullopt;
+  std::array<char, 2048> text{};
   const ssize_t size = ::read(file, text.data(), text.size());
   ::close(file);
+  errno = EIO;
   if (size <= 0) return std::nullopt;
-  const std::string_view counts(text.data(), static_cast<std::size_t>(size));
-  return counts.find_first_of("123456789") != std::string_view::npos;
+  return test({text.data(), static_cast<std::size_t>(size)});
+}
+
+// An ext4's statistics of fast commits are all zero without that feature.
+std::optional<bool> has_counted_fast_commits(const char* device) noexcept {
+  const auto counted = test_ext4_file(device, "fc_info", [](std::string_view counts) {
+    return counts.find_first_of("123456789") != std::string_view::npos;
+  });
+  if (counted || errno != ENOENT) return counted;
+  // Linux before 5.10 has neither the feature nor that file, but it has the one beside it.
+  return test_ext4_file(device, "options", [](std::string_view) { return false; });
 }
 
 std::optional<bool> has_counted_fast_commits(int fd) noexcept {
-  struct stat status {};
-  if (::fstat(fd, &status) != 0) return std::nullopt;
-  std::array<char, 128> path{};
-  std::array<char, 1024> target{};
-  (void)std::snprintf(path.data(), path.size(), "/sys/dev/block/%u:%u", major(status.st_dev),
-                      minor(status.st_dev));
-  if (::readlink(path.data(), target.data(), target.size() - 1) <= 0) return std::nullopt;
-  const char* const device = std::strrchr(target.data(), '/');
-  return device != nullptr ? has_counted_fast_commits(device + 1) : std::nullopt;
+  DeviceName buffer{};
+  const char* const device = device_of(fd, buffer);
+  return device != nullptr ? has_counted_fast_commits(device) : std::nullopt;
 }
 
 // For overlayfs, which does not reveal the file system below it.
@@ -145,6 +170,99 @@ std::optional<bool> any_ext4_has_fast_commits() noexcept {
   }
   std::free(static_cast<void*>(devices));
   return found;
+}
+
+// From STATX_DIOALIGN of Linux 6.1. Older headers lack its fields.
+std::optional<bool> reports_direct_io([[maybe_unused]] int fd) noexcept {
+#ifdef STATX_TYPE
+  constexpr unsigned dio_align = 0x2000;
+  constexpr std::size_t offset_align_at = 156;
+  struct statx status {};
+  if (::statx(fd, "", AT_EMPTY_PATH, dio_align, &status) == 0 &&
+      (status.stx_mask & dio_align) != 0) {
+    std::uint32_t alignment = 0;
+    std::memcpy(&alignment, reinterpret_cast<const char*>(&status) + offset_align_at,
+                sizeof alignment);
+    return alignment != 0;
+  }
+#endif
+  return std::nullopt;
+}
+
+// The conditions of ext4_dio_alignment(), for kernels that do not report its result. False in doubt.
+bool ext4_has_direct_io(int fd) noexcept {
+  constexpr std::uint32_t encrypted = 0x800;
+  constexpr std::uint32_t journal_data = 0x4000;
+  constexpr std::uint32_t verity = 0x100000;
+  constexpr std::uint32_t inline_data = 0x10000000;
+  std::array<std::uint32_t, 2> flags{};  // FS_IOC_GETFLAGS names a long, and stores an int
+  if (::syscall(SYS_ioctl, fd, _IOR('f', 1, long), flags.data()) != 0 ||
+      (flags[0] & (encrypted | journal_data | verity | inline_data)) != 0)
+    return false;
+  DeviceName buffer{};
+  const char* const device = device_of(fd, buffer);
+  return device != nullptr && test_ext4_file(device, "options", [](std::string_view options) {
+                                return options.find("data=journal") == std::string_view::npos;
+                              }).value_or(false);
+}
+
+// Calls `visit(begin, end, flags)` for the file's extents, in order and cut to the range, until it
+// fails. `how` has the flags of FS_IOC_FIEMAP.
+template <class Visit>
+int visit_extents(int fd, off_t begin, off_t end, std::uint32_t how, const Visit& visit) noexcept {
+  constexpr std::uint32_t extents_max = 32;
+  struct Request {  // `fiemap`, whose array has no size
+    std::uint64_t begin = 0;
+    std::uint64_t size = 0;
+    std::uint32_t flags = 0;
+    std::uint32_t found = 0;
+    std::uint32_t capacity = extents_max;
+    std::uint32_t reserved = 0;
+    std::array<fiemap_extent, extents_max> extents{};
+  };
+  while (begin < end) {
+    Request request{static_cast<std::uint64_t>(begin), static_cast<std::uint64_t>(end - begin),
+                    how};
+    if (::syscall(SYS_ioctl, fd, _IOWR('f', 11, fiemap), &request) != 0) return -1;
+    for (const fiemap_extent& one : std::span(request.extents).first(request.found)) {
+      const off_t first = std::max(begin, static_cast<off_t>(one.fe_logical));
+      begin = std::min(end, static_cast<off_t>(one.fe_logical + one.fe_length));
+      if (first < begin && visit(first, begin, one.fe_flags) != 0) return -1;
+    }
+    if (request.found < extents_max) break;
+  }
+  return 0;
+}
+
+// Whether the file system or a sandbox has refused FS_IOC_FIEMAP.
+bool lists_no_extents() noexcept {
+  return errno == EOPNOTSUPP || errno == ENOTTY || errno == ENOSYS || errno == EPERM ||
+         errno == EACCES;
+}
+
+// XFS wants free space for the whole range of a call, also where the file has its blocks. And after
+// `cp`, a file shares its blocks with the copy, and needs new ones to overwrite them.
+int allocate_missing(int fd, off_t size) noexcept {
+  const auto take = [fd](off_t begin, off_t end, bool may_be_shared) {
+    constexpr int unshare_range = 0x40;  // FALLOC_FL_UNSHARE_RANGE
+    if (begin >= end) return 0;
+    if (may_be_shared && ::fallocate(fd, unshare_range, begin, end - begin) == 0) return 0;
+    if (may_be_shared && errno != EOPNOTSUPP) return -1;
+    return ::fallocate(fd, 0, begin, end - begin);
+  };
+  off_t done = 0;
+  const auto take_until = [&](off_t begin, off_t end, std::uint32_t flags) {
+    if (take(done, begin, false) != 0) return -1;
+    if ((flags & FIEMAP_EXTENT_SHARED) != 0 && take(begin, end, true) != 0) return -1;
+    done = end;
+    return 0;
+  };
+  // XFS may take back the blocks beyond the file's end.
+  const off_t before = ::lseek(fd, 0, SEEK_END);
+  if (before < 0) return -1;
+  if (visit_extents(fd, 0, std::min(before, size), 0, take_until) == 0)
+    return take(done, size, false);
+  return lists_no_extents() ? take(done, size, true) : -1;
 }
 
 }  // namespace
@@ -250,13 +368,9 @@ bool is_name_of([[maybe_unused]] const struct stat& file, [[maybe_unused]] int d
 #endif
 }
 
-// After `cp`, a file on XFS shares its blocks with the copy, and needs new ones to overwrite them.
 int allocate(int fd, off_t size) noexcept {
-  constexpr int unshare_range = 0x40;  // FALLOC_FL_UNSHARE_RANGE
-  if (struct statfs status{}; ::fstatfs(fd, &status) == 0 && status.f_type == xfs_type) {
-    if (::fallocate(fd, unshare_range, 0, size) == 0) return 0;
-    if (errno != EOPNOTSUPP) return -1;
-  }
+  if (const std::uint32_t type = file_system_of(fd); type == xfs_type || type == overlayfs_type)
+    return allocate_missing(fd, size);
   // fallocate changes the file's times even if it has all blocks. So small a file has only data blocks.
   if (struct stat file{}; size <= 16384 && ::fstat(fd, &file) == 0 && file.st_size == size &&
                           file.st_blocks * 512 >= size)
@@ -269,11 +383,9 @@ int punch_hole(int fd, off_t begin, off_t size) noexcept {
 }
 
 int take_lease(int fd) noexcept {
-  // On others, such as overlayfs, a mapping does not count once its descriptor is closed. And tmpfs
-  // and copy-on-write file systems gain nothing from overwriting.
-  struct statfs status {};
-  if (::fstatfs(fd, &status) != 0) return -1;
-  if (status.f_type != ext4_type && status.f_type != xfs_type) {
+  // On others, such as overlayfs, a mapping does not count once its descriptor is closed.
+  if (const std::uint32_t type = file_system_of(fd);
+      type != ext4_type && type != xfs_type && type != btrfs_type && type != tmpfs_type) {
     errno = EOPNOTSUPP;
     return -1;
   }
@@ -302,21 +414,57 @@ int take_lease(int fd) noexcept {
 
 void release_lease(int fd) noexcept { (void)::fcntl(fd, F_SETLEASE, F_UNLCK); }
 
+// tmpfs and copy-on-write file systems gain nothing from overwriting.
+bool can_detach_pages(int fd) noexcept {
+  const std::uint32_t type = file_system_of(fd);
+  return (type == ext4_type || type == xfs_type) && has_direct_io(fd);
+}
+
 // fadvise skips the pages that a socket or pipe holds, and systemd's filter forbids mincore, which
 // would find them. A direct write detaches all pages of its range before it reads its buffer, so one
-// without a buffer does only that.
+// from unreadable memory does only that. Valgrind accepts memory that was readable once.
 int detach_pages(int fd, off_t size) noexcept {
-  constexpr off_t step = 1 << 30;
+  constexpr off_t buffer_bytes = 4 << 20;
   const int flags = ::fcntl(fd, F_GETFL);
-  if (flags < 0 || ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return -1;
+  if (flags < 0) return -1;
+  void* const buffer = ::mmap(nullptr, buffer_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (buffer == MAP_FAILED) return -1;
   int error = 0;
-  for (off_t at = 0; at < size && error == 0; at += step) {
-    const iovec nothing{nullptr, static_cast<std::size_t>(std::min(step, size - at))};
-    if (::pwritev(fd, &nothing, 1, at) < 0 && errno != EFAULT && errno != ENOSPC) error = errno;
+  if (::mprotect(buffer, buffer_bytes, PROT_NONE) != 0 ||
+      ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
+    error = errno;
+  for (off_t at = 0; at < size && error == 0;) {
+    std::array<iovec, 256> pieces{};
+    const off_t begin = at;
+    std::size_t count = 0;
+    for (; at < size && count < pieces.size(); at += buffer_bytes)
+      pieces[count++] = {buffer, static_cast<std::size_t>(std::min(buffer_bytes, size - at))};
+    if (::pwritev(fd, pieces.data(), static_cast<int>(count), begin) < 0 && errno != EFAULT &&
+        errno != ENOSPC)
+      error = errno;
   }
-  if (::fcntl(fd, F_SETFL, flags) != 0) return -1;
+  if (::fcntl(fd, F_SETFL, flags) != 0) error = errno;
+  ::munmap(buffer, buffer_bytes);
   errno = error;
   return error == 0 ? 0 : -1;
+}
+
+// tmpfs has no cache apart from its medium. ZFS accepted the flag long before it obeyed it.
+bool has_direct_io(int fd) noexcept {
+  if (const std::optional<bool> reported = reports_direct_io(fd)) return *reported;
+  const std::uint32_t type = file_system_of(fd);
+  return type == ext4_type ? ext4_has_direct_io(fd) : type != zfs_type;
+}
+
+int blank_unwritten(int fd, std::span<std::byte> bytes, off_t position) noexcept {
+  const auto blank = [&](off_t begin, off_t end, std::uint32_t flags) {
+    if ((flags & FIEMAP_EXTENT_UNWRITTEN) != 0)
+      std::fill_n(bytes.data() + (begin - position), end - begin, std::byte{0});
+    return 0;
+  };
+  const off_t end = position + static_cast<off_t>(bytes.size());
+  return visit_extents(fd, position, end, FIEMAP_FLAG_SYNC, blank) == 0 || lists_no_extents() ? 0
+                                                                                              : -1;
 }
 
 int write_back(int fd, off_t begin, off_t size) noexcept {
@@ -344,21 +492,17 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
 #endif
 
 bool is_copy_on_write(int fd) noexcept {
-  constexpr std::uint32_t btrfs = 0x9123683E;
-  constexpr std::uint32_t zfs = 0x2FC12FC1;
-  constexpr std::uint32_t bcachefs = 0xCA451A4E;
-  struct statfs status {};
-  if (::fstatfs(fd, &status) != 0) return false;
-  const auto type = static_cast<std::uint32_t>(status.f_type);
-  return type == btrfs || type == zfs || type == bcachefs;
+  const std::uint32_t type = file_system_of(fd);
+  return type == btrfs_type || type == zfs_type || type == bcachefs_type;
 }
 
+bool has_small_directories(int fd) noexcept { return file_system_of(fd) == xfs_type; }
+
 std::optional<bool> has_fast_commit(int fd) noexcept {
-  constexpr std::uint32_t overlayfs = 0x794C7630;
-  struct statfs status {};
-  if (::fstatfs(fd, &status) != 0) return std::nullopt;
-  if (static_cast<std::uint32_t>(status.f_type) == overlayfs) return any_ext4_has_fast_commits();
-  if (status.f_type != ext4_type) return false;
+  const std::uint32_t type = file_system_of(fd);
+  if (type == 0) return std::nullopt;
+  if (type == overlayfs_type) return any_ext4_has_fast_commits();
+  if (type != ext4_type) return false;
   const std::optional<bool> feature = has_fast_commit_feature(fd);
   return feature ? feature : has_counted_fast_commits(fd);
 }

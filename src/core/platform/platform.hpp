@@ -66,7 +66,8 @@ int sync_data(int fd) noexcept;
 int sync_directory(int fd) noexcept;
 int sync_file_system(int fd) noexcept;
 
-// Reserves the first `size` bytes and grows the file to them. May fail with EOPNOTSUPP or ENOSYS.
+// Reserves the first `size` bytes and grows the file to them. It needs free space only for the blocks
+// that the file lacks or shares. May fail with EOPNOTSUPP or ENOSYS.
 int allocate(int fd, off_t size) noexcept;
 
 // Frees a range, which then reads as zeros. May fail with EOPNOTSUPP.
@@ -79,7 +80,9 @@ int take_lease(int fd) noexcept;
 void release_lease(int fd) noexcept;
 
 // Removes the pages of the first `size` bytes, a multiple of 4096, from the file's cache. Those that
-// sendfile(2) or splice(2) still hold then keep their content, whatever happens to the file.
+// sendfile(2) or splice(2) still hold then keep their content, whatever happens to the file. Call
+// it only where can_detach_pages() is true.
+bool can_detach_pages(int fd) noexcept;
 int detach_pages(int fd, off_t size) noexcept;
 
 // The S_IFMT bits of the file's mode, or -1. Unlike fstat(2) it does not ask for the file's times,
@@ -97,10 +100,21 @@ int drop_cache(int fd, off_t begin, off_t size) noexcept;
 // The open(2) flag that bypasses the page cache, or 0 if there is none.
 extern const int direct_io_flag;
 
+// Whether that flag, if open(2) accepts it, takes effect for this file. With data=journal or
+// encryption, ext4 accepts it and uses the cache all the same.
+bool has_direct_io(int fd) noexcept;
+
+// Writes the file's dirty pages, and zeroes those of `bytes`, which were read at `position`, whose
+// blocks are still marked as unwritten. Does nothing where the system cannot tell.
+int blank_unwritten(int fd, std::span<std::byte> bytes, off_t position) noexcept;
+
 // Reads only what is known to be in the page cache.
 ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
 
 bool is_copy_on_write(int fd) noexcept;
+
+// Whether a directory of a few names has no block, and needs one to grow.
+bool has_small_directories(int fd) noexcept;
 
 // Whether the file system is ext4 with fast_commit, or nullopt if it may be and the process cannot
 // find out. Before Linux 6.18 the feature shows only once a sync has had to commit metadata.

@@ -177,7 +177,13 @@ int take_lease(int /*fd*/) noexcept {
   return -1;
 }
 void release_lease(int /*fd*/) noexcept {}
+bool can_detach_pages(int /*fd*/) noexcept { return false; }
 int detach_pages(int /*fd*/, off_t /*size*/) noexcept { return fail_with(EOPNOTSUPP); }
+
+bool has_direct_io(int /*fd*/) noexcept { return false; }
+int blank_unwritten(int /*fd*/, std::span<std::byte> /*bytes*/, off_t /*position*/) noexcept {
+  return 0;
+}
 
 int write_back(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }
 int drop_cache(int /*fd*/, off_t /*begin*/, off_t /*size*/) noexcept { return 0; }
@@ -186,6 +192,7 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
   return 0;
 }
 
+bool has_small_directories(int /*fd*/) noexcept { return false; }
 std::optional<bool> has_fast_commit(int /*fd*/) noexcept { return false; }
 
 bool is_copy_on_write([[maybe_unused]] int fd) noexcept {

@@ -194,9 +194,9 @@ Result<void> PosixFile::force_full_commit() const {
 }
 
 // A second descriptor, because O_DIRECT on the first would disturb its other readers. None is
-// returned where the file system refuses or the name stands for another file by now.
+// returned where the file system refuses or ignores it, or the name stands for another file by now.
 Descriptor PosixFile::open_direct(int access) const {
-  if (platform::direct_io_flag == 0) return Descriptor();
+  if (!platform::has_direct_io(fd_.get())) return Descriptor();
   Descriptor direct = open_at(*directory_, name_, access | platform::direct_io_flag);
   if (!direct) return direct;
   struct stat mine {};
@@ -233,7 +233,12 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
   }
   if (done == out.size()) return done;
   if (drop_cache_around(fd_, position, out.size()) != 0) return failure(path_, "drop the cache");
-  return read_at(position, out);
+  VARVE_TRY_ASSIGN(done, read_at(position, out));
+  // A mapping keeps pages in the cache, also those whose write-back has failed.
+  const auto at = static_cast<off_t>(position.value);
+  if (retry([&] { return platform::blank_unwritten(fd_.get(), out.first(done), at); }) != 0)
+    return failure(path_, "read from disk at " + std::to_string(position.value));
+  return done;
 }
 
 // File systems that cannot say what is cached refuse, which is as if nothing were.
@@ -390,6 +395,10 @@ Result<void> PosixFile::resize(std::uint64_t size) {
 Result<bool> PosixFile::resize_if_exclusive(std::uint64_t size) {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   VARVE_TRY(check_writable("resize"));
+  // Pages that a socket holds would change with the file. So it may be shortened, but not reused.
+  const bool detaches = platform::can_detach_pages(fd_.get());
+  if (!detaches && size >= this->size().value_or(0))
+    return system_error(EOPNOTSUPP, path_ + ": drop the cache");
   if (platform::take_lease(fd_.get()) != 0) {
     if (errno == EAGAIN) return false;
     return failure(path_, "take a lease");
@@ -398,7 +407,7 @@ Result<bool> PosixFile::resize_if_exclusive(std::uint64_t size) {
   const std::unique_ptr<PosixFile, decltype(release)> lease(this, release);
   VARVE_TRY_ASSIGN(const auto status, status_of(fd_, path_));
   if (status.st_nlink != 1) return false;
-  if (platform::detach_pages(fd_.get(), (status.st_size + 4095) / 4096 * 4096) != 0)
+  if (detaches && platform::detach_pages(fd_.get(), (status.st_size + 4095) / 4096 * 4096) != 0)
     return failure(path_, "drop the cache");
   if (size < static_cast<std::uint64_t>(status.st_size)) VARVE_TRY(resize(size));
   return true;
