@@ -1,4 +1,4 @@
-// For a log that stores the entries of another consensus library. See also values.hpp.
+// For a log that stores the entries of another consensus library, and for tools. See also values.hpp.
 #pragma once
 
 #include <functional>
@@ -38,5 +38,15 @@ VARVE_EXPORT Result<void> sync_async(Log& log, SyncHandler done);
 // checkpoint at another offset), Errc::offset_out_of_range (above offset_max), Errc::no_space,
 // Errc::closed, Errc::read_only. After Errc::failed, reopen the log to see the outcome.
 VARVE_EXPORT Result<void> restart_at(Log& log, Offset offset);
+
+// Like Log::truncate_suffix, but it also erases the records from the files, and works on a full disk.
+// There it first removes the records after the batch that `new_end` splits, and uses their space for
+// the rest. So after a crash or Errc::no_space the log may end between `new_end` and its old end;
+// call this again then. While the log depends on a journal, that first step frees only whole segments.
+// Nothing may append meanwhile.
+//
+// Returns false if the records are removed, but some are still on the disk: it has no room for a copy
+// of their segment, and another reader has that open. The log erases them when it can.
+VARVE_EXPORT Result<bool> truncate_and_erase(Log& log, Offset new_end);
 
 }  // namespace varve::inline v0

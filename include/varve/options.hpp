@@ -319,7 +319,8 @@ struct Options {
   // so that Log::checkpoint succeeds on a full disk. While the disk has no room for that, appends fail
   // with Errc::no_space. Zero: a log that has a checkpoint, or is passed to checkpoint_due(), keeps
   // the space for one that is larger by a quarter, 1 MiB or the records that checkpoint_due() has seen
-  // since, whichever is most, but by at most a sixteenth of the free space.
+  // since, whichever is most, but by at most a sixteenth of the free space. Any other log without
+  // `reserve_bytes` does the same while less than 256 MiB of the disk are free.
   std::uint64_t checkpoint_reserve_bytes = 0;
 
   // Makes the log a buffer of the newest records. At `log_bytes_max`, which the writer must set, it

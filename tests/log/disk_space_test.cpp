@@ -1,6 +1,4 @@
 // DiskSpace: removed records in a segment that stays, reserves, and room that is made ahead.
-#include <future>
-
 #include "support/comes_true.hpp"
 #include "support/lone_replica.hpp"
 #include "support/reusing_log.hpp"
@@ -8,6 +6,7 @@
 #include "varve/detail/base/log_space.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
+#include "varve/log_store.hpp"
 #include "varve/write_ahead.hpp"
 
 namespace varve::test::disk_space {
@@ -65,25 +64,6 @@ TEST_CASE("disk space: without reuse, a trim erases its records before it return
   CHECK(replay_start(log) == Offset{0});  // so that a replay from the beginning fails
   append_batch(log, 5);
   check_holds_only(storage, {start, {505}});
-}
-
-TEST_CASE("disk space: a change does not wait for a pass that waits for a snapshot", "[space]") {
-  const auto storage = make_memory_storage();
-  Log log = open_log(storage, manual(false));
-  for (int i = 0; i < 10; ++i) REQUIRE(log.append({.key = bytes("key"), .value = bytes("value")}));
-  REQUIRE(log.roll());
-  std::future<void> pass;
-  const auto progress = [&](std::uint64_t, std::uint64_t) {
-    if (pass.valid()) return;
-    pass = std::async(std::launch::async, [&] { (void)log.compact(); });
-    CHECK(comes_true([&] {
-      return storage->stat("00000000000000000000.compact").has_value() ||
-             pass.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-    }));
-    CHECK(log.checkpoint({0}, bytes("state")));
-  };
-  CHECK(log.snapshot(*make_memory_storage(), {.progress = progress}));
-  CHECK(pass.valid());
 }
 
 TEST_CASE("disk space: a trim erases damaged records too", "[space]") {
@@ -202,6 +182,34 @@ TEST_CASE("disk space: a tail is found again, and erased on any storage", "[spac
   }
 }
 
+TEST_CASE("disk space: an erasing truncation frees space first", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 16U << 20U);
+  Options options = manual(GENERATE(as<std::optional<bool>>{}, std::nullopt, false, true));
+  options.segment_bytes = GENERATE(256U << 10U, 4U << 20U);
+  Log log = open_log(disk, options);
+  const Offset end{GENERATE(20U, 3000U, 3020U, 15'020U)};
+  append_batches(log, 400, {end, {20'000}});
+  disk->overdraw(0);
+  REQUIRE(truncate_and_erase(log, end).value());
+  check_holds_only(disk, {{0}, end});
+}
+
+TEST_CASE("disk space: an erasing truncation says what a full disk has left undone", "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 16U << 20U);
+  Log log = open_log(disk, manual());
+  append_batches(log, 400, {{3020}, {20'000}});
+  disk->overdraw(16U << 20U);  // nothing that is freed comes back
+  {
+    const auto held = disk->open(log.segments().front().file, OpenMode::read).value();
+    CHECK_FALSE(truncate_and_erase(log, {3100}).value());
+    CHECK(log.end_offset() == Offset{3100});
+  }
+  CHECK(fails_with(truncate_and_erase(log, {3020}), Errc::no_space, {"ends at 3050"}));
+  disk->empty();
+  REQUIRE(truncate_and_erase(log, {3020}).value());
+  check_holds_only(disk, {{0}, {3020}});
+}
+
 TEST_CASE("disk space: tails count in the size limit", "[space]") {
   const auto storage = make_memory_storage();
   Options options = manual(true);
@@ -282,6 +290,28 @@ TEST_CASE("disk space: a default write-ahead log stores checkpoints on a full di
   }
   CHECK(log.start_offset() == log.end_offset());
   CHECK(text(copy_files(*disk).at("CHECKPOINT.spare")).find("sss") == std::string_view::npos);
+}
+
+TEST_CASE("disk space: a log keeps a reserve for its first checkpoint once the disk runs low",
+          "[space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 1U << 30U);
+  const auto clock = std::make_shared<SettableEnvironment>(1, 0);
+  Options options = manual();
+  options.environment = clock;
+  Log log = open_log(disk, options);
+  append_batches(log, 10, {});
+  REQUIRE_FALSE(has(log, SpaceState::reserve));
+  disk->fill(100U << 20U);
+  clock->set(1000);
+  append_batches(log, 400, {});
+  REQUIRE(has(log, SpaceState::reserve));
+  disk->overdraw(1U << 30U);
+  if (GENERATE(false, true)) {
+    REQUIRE(log.close());
+    log = open_log(disk, options);
+  }
+  const std::size_t size = GENERATE(500U, 1'000'000U);
+  CHECK(log.checkpoint(log.end_offset(), bytes(std::string(size, 's'))));
 }
 
 TEST_CASE("disk space: a small checkpoint leaves a small reserve, and shrinks a large one",

@@ -108,8 +108,8 @@ TEMPLATE_TEST_CASE("full volume: a dropping buffer stays within its limit", "[no
   const Volume volume(TestType{});
   if (!volume.is_mounted()) return;
   constexpr std::uint64_t limit = 16u << 20;
-  // Two preallocated segments of an eighth of the limit, and small files.
-  constexpr std::uint64_t bytes_max = limit + limit / 4 + (1u << 20);
+  // Two preallocated segments of an eighth of the limit, a first checkpoint's reserve, and small files.
+  constexpr std::uint64_t bytes_max = limit + limit / 4 + (1u << 20) + (1u << 20);
   const Options options{.log_bytes_max = limit, .drop_oldest = true};
   std::optional<Log> log = open_log(volume.path("samples"), options);
   for (const Round& round : rounds) {

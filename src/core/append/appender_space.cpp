@@ -38,7 +38,7 @@ Result<BodyPath> Appender::prepare_frame(std::uint64_t body_bytes, std::uint64_t
     return BodyPath::mapping;
   }
   if (reach > active_->space().ready()) {
-    VARVE_TRY(core_->space.keep_reserve());
+    VARVE_TRY(core_->reserve.keep());
     VARVE_TRY(active_->space().claim(reach));
   }
   if (plan_.way == WriteWay::overwrite) ask_ahead(reach);
@@ -69,7 +69,7 @@ void Appender::make_plan(std::uint64_t reach) noexcept {
 Result<void> Appender::prepare_pages(std::uint64_t reach) {
   if (SegmentSpace& space = active_->space(); reach > space.ready()) {
     if (plan_.ahead_bytes != 0) core_->counters.stalls.fetch_add(1, std::memory_order_relaxed);
-    VARVE_TRY(core_->space.keep_reserve());
+    VARVE_TRY(core_->reserve.keep());
     VARVE_TRY(space.make_ready(reach, plan_.pages));
   }
   ask_ahead(reach);
@@ -94,7 +94,7 @@ Result<void> Appender::make_ready() {
   constexpr std::uint64_t step_bytes = 1u << 20;
   SegmentSpace& space = segment->space();
   while (space.ready() < asked.pages_until) {
-    VARVE_TRY(core_->space.keep_reserve());
+    VARVE_TRY(core_->reserve.keep());
     VARVE_TRY(
         space.make_ready(std::min(space.ready() + step_bytes, asked.pages_until), asked.pages));
   }

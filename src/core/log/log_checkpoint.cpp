@@ -21,19 +21,19 @@ namespace {
 class CheckpointSpace {
  public:
   CheckpointSpace(LogCore& core, const CheckpointMeta& meta, bool uses_reserve)
-      : core_(core), meta_(meta), is_lent_(uses_reserve && core.space.lend_reserve(meta.name())) {}
+      : core_(core), meta_(meta), is_lent_(uses_reserve && core.reserve.lend(meta.name())) {}
   CheckpointSpace(const CheckpointSpace&) = delete;
   CheckpointSpace& operator=(const CheckpointSpace&) = delete;
   ~CheckpointSpace() {
     end_loan();
     // After a failure, the manifest on the disk may list it.
     if (!is_offered_ || !core_.failure.happened())
-      (void)guarded([&] { core_.space.release_checkpoint(meta_); });
+      (void)guarded([&] { core_.reserve.release(meta_); });
   }
 
   bool is_lent() const noexcept { return is_lent_; }
   void end_loan() noexcept {
-    if (std::exchange(is_lent_, false)) core_.space.end_loan();
+    if (std::exchange(is_lent_, false)) core_.reserve.end_loan();
   }
   void offer() noexcept { is_offered_ = true; }
 

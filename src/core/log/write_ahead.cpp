@@ -63,7 +63,7 @@ bool is_checkpoint_due(const Log& log, std::uint64_t bytes_min) {
   auto& impl = LogAccess::impl(log);
   if (!impl.check_writable() || !impl.appender->check_open()) return false;
   LogCore& core = *impl.core;
-  core.space.expect_checkpoints();
+  core.reserve.expect_checkpoints();
   const auto checkpoint = core.checkpoint.get();
   const Offset from{checkpoint ? checkpoint->offset : core.marks.start.load()};
   const LogEnd end = impl.appender->end();
@@ -72,7 +72,7 @@ bool is_checkpoint_due(const Log& log, std::uint64_t bytes_min) {
   const auto position = position_of(log, from);
   if (!position) return false;  // another checkpoint has just been stored
   const std::uint64_t bytes = end.next_position - std::min(end.next_position, *position);
-  core.space.expect_checkpoints(bytes);
+  core.reserve.expect_checkpoints(bytes);
   if (bytes >= std::max(bytes_min, checkpoint ? checkpoint->bytes : 0)) return true;
   if (bytes < freed_bytes_min) return false;
   const auto available = core.storage->available_bytes();

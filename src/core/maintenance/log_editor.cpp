@@ -21,7 +21,7 @@ namespace {
 Result<void> check_nothing_pinned(LogCore& core, const NamedPins& pins, Offset checkpoint) {
   const std::uint64_t end = core.marks.end.load();
   if (core.marks.start.load() == end) return {};
-  auto hold = core.pins.lowest(/*with_snapshots=*/false);
+  auto hold = core.pins.lowest();
   if (!hold || hold->offset >= end) {
     VARVE_TRY_ASSIGN(hold, pins.lowest(core.clock.read(), end));
   }
@@ -35,9 +35,9 @@ Result<void> check_nothing_pinned(LogCore& core, const NamedPins& pins, Offset c
 }
 
 // Returns what stays of the segment that contains `new_end`: nothing if there is no such segment, or
-// if no record stays.
+// if no record stays. With Copying::nothing, it raises `new_end` to where the log can end.
 Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paused,
-                                     std::uint64_t new_end) {
+                                     std::uint64_t& new_end, Copying copying) {
   LogCore& core = versions.core;
   const auto version = versions.current();
   const std::vector<SegmentMeta> all = paused.all_segments(*version);
@@ -49,8 +49,10 @@ Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paus
   std::optional<Index> index;
   for (const RolledSegment& one : paused.unrecorded(*version))
     if (one.meta.id == segment->id) index = Index(one.writer->index());
-  VARVE_TRY_ASSIGN(SegmentPrefix prefix,
-                   keep_segment_prefix(core, *segment, index, new_end, paused.end.append_time_ms));
+  VARVE_TRY_ASSIGN(SegmentPrefix prefix, keep_segment_prefix(core, *segment, index, new_end,
+                                                             paused.end.append_time_ms, copying));
+  if (copying == Copying::nothing)
+    new_end = prefix.shortened ? prefix.shortened->meta.end_offset : segment->end_offset;
   if (prefix.copy) VARVE_TRY(versions.sync_names());
   return prefix;
 }
@@ -66,7 +68,7 @@ Result<void> LogEditor::EndChange::commit(const VersionEdit& edit,
   if (reuses_offsets) log.core.pins.lower_to(end.value);
   return log.versions.complete([&]() -> Result<void> {
     if (edit.checkpoint)
-      (void)guarded([&] { log.core.space.release_checkpoint(version->facts->checkpoint); });
+      (void)guarded([&] { log.core.reserve.release(version->facts->checkpoint); });
     if (!edit.cuts_files) VARVE_TRY(log.versions.remove_truncated());
     if (then) VARVE_TRY(then());
     return reuses_offsets ? log.pins.lower_to(end, lock) : Result<void>();
@@ -90,7 +92,6 @@ Result<std::optional<Changes>> LogEditor::change_end(const ChangeEnd& change) {
   std::optional<Changes> changes;
   {
     const MutexLock no_compaction(versions.locks.compaction, core.compactions_waiting);
-    const MutexLock no_snapshot(versions.locks.backup);
     const MutexLock lock(versions.locks.change);
     const MutexLock no_removal(versions.locks.removal);
     VARVE_TRY_ASSIGN(changes, change_end(lock, change));
@@ -107,7 +108,7 @@ Result<void> LogEditor::truncate_prefix(Offset new_start) {
   return reclaimer.finish_trim();
 }
 
-Result<void> LogEditor::truncate_suffix(Offset new_end) {
+Result<void> LogEditor::truncate_suffix(Offset new_end, Copying copying) {
   // Salvage takes an earlier tail for records once the segment after it is gone.
   if (new_end.value < core.marks.end.load() && !core.failure.happened())
     (void)reclaimer.erase_tails(new_end.value);
@@ -115,8 +116,9 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
   const auto truncate = [&](EndChange& change) -> Result<void> {
     const PausedEnd& paused = change.pause.end();
     VARVE_TRY(check_new_end(core, new_end.value));
+    VARVE_TRY_ASSIGN(const SegmentPrefix prefix,
+                     prepare_prefix(versions, paused, new_end.value, copying));
     if (new_end.value == paused.end.next_offset) return {};
-    VARVE_TRY_ASSIGN(const SegmentPrefix prefix, prepare_prefix(versions, paused, new_end.value));
     has_new_name = prefix.has_new_file;
     const VersionEdit edit =
         truncate_edit(*change.version, paused, new_end.value, prefix.segments());
@@ -136,6 +138,24 @@ Result<void> LogEditor::truncate_suffix(Offset new_end) {
                     std::uint64_t{changes->removed.size()});
   sealer.report(*changes);
   return secured;
+}
+
+Result<bool> LogEditor::truncate_and_erase(Offset new_end) {
+  auto truncated = truncate_suffix(new_end);
+  if (!truncated && truncated.error() == Errc::no_space && !core.failure.happened()) {
+    VARVE_TRY(truncate_suffix(new_end, Copying::nothing));
+    (void)reclaimer.erase_all();
+    truncated = truncate_suffix(new_end, Copying::last_frame);
+    if (!truncated && truncated.error() == Errc::no_space)
+      return advised(without_advice(truncated.error()),
+                     "; the log ends at " + std::to_string(core.marks.end.load()) +
+                         " now, and splitting its last batch takes a little disk space: free "
+                         "some, and try again");
+  }
+  if (!truncated) return truncated.error();
+  const auto erased = reclaimer.erase_all();
+  if (!erased && erased.error() != Errc::no_space) return erased.error();
+  return erased.has_value();
 }
 
 // Makes the new end durable without the manifest too, because salvage would take a tail for records.

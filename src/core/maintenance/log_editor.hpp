@@ -12,6 +12,7 @@
 #include "maintenance/reclaimer.hpp"
 #include "maintenance/sealer.hpp"
 #include "maintenance/segment_ages.hpp"
+#include "maintenance/segment_prefix.hpp"
 #include "varve/detail/version/version_set.hpp"
 
 namespace varve::inline v0::detail {
@@ -29,9 +30,12 @@ struct LogEditor {
   Result<std::optional<Changes>> change_end(const MutexLock& lock, const ChangeEnd& change);
 
   Result<void> truncate_prefix(Offset new_start);
-  Result<void> truncate_suffix(Offset new_end);
+  Result<void> truncate_suffix(Offset new_end, Copying copying = Copying::short_prefix);
   Result<void> skip_to(Offset new_start);
-  Result<void> restart_at(Offset offset);  // see restart_at() in log_store.hpp
+
+  // See log_store.hpp.
+  Result<void> restart_at(Offset offset);
+  Result<bool> truncate_and_erase(Offset new_end);
 
   // Makes a complete checkpoint file the log's, and trims the log as far as that is allowed now.
   // `check` is called last, under the change lock.

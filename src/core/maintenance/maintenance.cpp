@@ -44,8 +44,6 @@ Result<void> Maintenance::run(Deadline& next) {
   if (const auto dropped = log_.trimmer.drop_oldest(ahead); !dropped.has_value())
     note(dropped.error());
   note(log_.drop_commits(next));
-  // Paced deletion would let appends fill the room that these files still take.
-  if (core_.options.log_bytes_max != 0) log_.reclaimer.remove_dropped();
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (done && core_.room.is_log_full() &&
       (log_.trimmer.is_held() || log_.trimmer.has_deferred() || core_.options.delete_consumed))

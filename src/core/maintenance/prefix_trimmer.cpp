@@ -270,30 +270,18 @@ Result<void> PrefixTrimmer::apply_retention(Deadline& next) {
   return {};
 }
 
-// The end of the oldest segments without which the log is not full, or zero. See Room::set_sealed.
-std::uint64_t PrefixTrimmer::end_of_excess(bool ahead) const {
-  const Options& options = core_.options;
-  const auto list = core_.current.list();
-  std::uint64_t bytes = std::uint64_t{options.segment_bytes} * (ahead ? 2 : 1);
-  for (const SegmentMeta& meta : list->sealed) bytes += meta.end_position;
-  std::uint64_t end = 0;
-  for (const SegmentMeta& meta : list->sealed) {
-    bytes -= meta.end_position;
-    if (bytes + std::min(meta.end_position, options.segment_bytes) <= options.log_bytes_max) break;
-    end = meta.end_offset;
-  }
-  return end;
-}
-
 Result<bool> PrefixTrimmer::drop_oldest(bool ahead) {
   if (!core_.options.drop_oldest) return false;
-  for (; core_.room.is_log_full() || (ahead && end_of_excess(ahead) != 0); ahead = false) {
+  const auto end_of_excess = [&] {
+    return core_.room.end_of_excess(core_.current.list()->sealed, ahead);
+  };
+  for (; core_.room.is_log_full() || (ahead && end_of_excess() != 0); ahead = false) {
     VARVE_TRY(sealer_.seal_rolled());
     std::uint64_t consumed = 0;
     bool is_held = false;
     const auto wanted = [&] {
       const std::vector<SegmentMeta> sealed = versions_.current()->recorded();
-      const std::uint64_t end = end_of_excess(ahead);  // zero if other threads were faster
+      const std::uint64_t end = end_of_excess();  // zero if other threads were faster
       const HoldList holds = structural_holds(core_);
       const DeletionLimit allowed = limit(Deletion::truncation, holds);
       core_.room.set_holder(Deletion::retention, holder_below(allowed, end));
@@ -365,7 +353,7 @@ Result<Changes> PrefixTrimmer::commit(const Wanted& wanted) {
   if (edit.start == core_.marks.start.load() && edit.removed.empty() && !edit.checkpoint)
     return Changes{};
   VARVE_TRY_ASSIGN(Changes changes, versions_.commit(edit));
-  if (edit.checkpoint) (void)guarded([&] { core_.space.release_checkpoint(previous); });
+  if (edit.checkpoint) (void)guarded([&] { core_.reserve.release(previous); });
   return changes;
 }
 

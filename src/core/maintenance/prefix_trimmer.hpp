@@ -98,7 +98,6 @@ class PrefixTrimmer {
   std::uint64_t checkpoint_limit(const CheckpointMeta& checkpoint, std::uint64_t enough = 0) const;
   std::uint64_t requested_start() const;
   std::optional<std::uint64_t> deferred_start() const;
-  std::uint64_t end_of_excess(bool ahead) const;
   bool is_worth_sealing(Offset new_start) const;
   Result<void> make_removable(Offset new_start);
   Result<void> trim_to(std::uint64_t new_start);

@@ -13,7 +13,7 @@ namespace varve::inline v0::detail {
 
 // A suffix truncation begins an epoch at the end of the segment with the tail, or of its copy.
 void Reclaimer::recover() {
-  (void)space_.keep_reserve();
+  (void)core_.reserve.keep();
   const auto version = versions_.current();
   for (const EpochStart& epoch : version->facts->epochs) {
     const auto last = version->segments->find(epoch.offset - 1);
@@ -92,7 +92,8 @@ Result<void> Reclaimer::erase_all() {
 
 void Reclaimer::close() {
   appender_.discard_spare();
-  space_.retire();
+  space_.free_now();
+  core_.reserve.retire();
   // After a power loss, no writer may come to delete them again.
   if (space_.has_taken_files() && !core_.failure.happened()) (void)versions_.sync_names();
   if (!core_.failure.happened()) (void)erase_tails();  // otherwise the next opening finds them
@@ -129,10 +130,12 @@ bool Reclaimer::remove_dropped() {
 // Takes at most a quarter of the time, unless the log drops files faster than that.
 void Reclaimer::remove_when_due(Deadline& next) {
   const auto begin = Steady::now();
-  if (core_.tasks.has_threads() && begin < next_removal_.load())
+  const bool is_paced = space_.policy.paces_deletion;
+  if (is_paced && core_.tasks.has_threads() && begin < next_removal_.load())
     return be_called_at(next, next_removal_.load());
   std::size_t failed = failed_removals_;
-  const std::size_t left = remove_some(failed);
+  std::size_t left = remove_some(failed);
+  while (left != 0 && !is_paced) left = remove_some(failed);
   failed_removals_ = left != 0 ? failed : 0;
   const auto end = Steady::now();
   next_removal_ = left > removals_max ? end : end + 3 * (end - begin);

@@ -18,12 +18,6 @@
 namespace varve::inline v0::detail {
 namespace {
 
-// The size from which a prefix stays in its file.
-std::uint64_t shortened_bytes_min(const Options& options) noexcept {
-  if (!options.reuse_segments.has_value()) return 1U << 20U;
-  return *options.reuse_segments ? 0 : ~std::uint64_t{0};
-}
-
 // Whether the frame has records below `begin_offset`, and can be written again without them. A batch
 // from Log::submit cannot, because it may carry more than its records.
 bool can_cut(const Options& options, const Frame& stored, std::uint64_t begin_offset) {
@@ -186,10 +180,9 @@ class RangeCopier {
 // names this end, so that salvage finds it without a manifest. Nullopt: all is to be copied, which
 // also reports damage.
 std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offset,
-                                 const Options& options) {
+                                 std::uint64_t bytes_min, const Options& options) {
   const auto entry = segment.find(Offset{end_offset - 1});
-  if (!entry || entry->position < shortened_bytes_min(options) ||
-      entry->position % frame_alignment != 0)
+  if (!entry || entry->position < bytes_min || entry->position % frame_alignment != 0)
     return std::nullopt;
   const SegmentFrames frames = segment.frames();
   const auto first = frames.read({entry->position});
@@ -214,10 +207,10 @@ std::optional<Rewritten> shorten(const Segment& segment, std::uint64_t end_offse
   return made;
 }
 
-// Ends the segment at `end_offset`, if a frame ends there. Verifies the frames after `known`, or all
+// Ends the segment with the frame that reaches `end_offset`. Verifies the frames after `known`, or all
 // if that is null.
-std::optional<Rewritten> shorten_exactly(const Segment& segment, const Rewritten* known,
-                                         std::uint64_t end_offset, const Options& options) {
+std::optional<Rewritten> keep_whole_frames(const Segment& segment, const Rewritten* known,
+                                           std::uint64_t end_offset, const Options& options) {
   if (segment.meta().is_compacted()) return std::nullopt;  // it may be named `<base>.compact`
   Rewritten made{segment.meta(), {}, std::make_unique<GrowingIndex>(options.index_interval_bytes)};
   SegmentState end = made.meta.start();
@@ -234,7 +227,6 @@ std::optional<Rewritten> shorten_exactly(const Segment& segment, const Rewritten
       made.index->add({end.next_offset, end.position.value, end.newest_ms});
     walk.accept(*frame);
   }
-  if (end.next_offset != end_offset) return std::nullopt;
   made.meta.end_at(end);
   return made;
 }
@@ -292,9 +284,12 @@ Result<Frame> first_kept(const Segment& segment, const FrameReader& frames, std:
 
 Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segment,
                                           const std::optional<Index>& index,
-                                          std::uint64_t end_offset, std::int64_t append_time_ms) {
+                                          std::uint64_t end_offset, std::int64_t append_time_ms,
+                                          Copying copying) {
   const std::uint32_t interval = core.options.index_interval_bytes;
-  const bool may_shorten = segment.end_position > shortened_bytes_min(core.options);
+  const std::uint64_t bytes_min =
+      copying == Copying::short_prefix ? core.space.policy.in_place_bytes_min : 0;
+  const bool may_shorten = segment.end_position > bytes_min;
   VARVE_TRY_ASSIGN(Segment from,
                    may_shorten && !index
                        ? Segment::open(*core.storage, segment, core.log, interval)
@@ -302,17 +297,24 @@ Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segm
   if (index) from = Segment(segment, from.file(), *index);
 
   SegmentPrefix prefix;
-  if (may_shorten) prefix.shortened = shorten(from, end_offset, core.options);
+  if (may_shorten) prefix.shortened = shorten(from, end_offset, bytes_min, core.options);
   const Rewritten* const known = prefix.shortened ? &*prefix.shortened : nullptr;
   // A large file that keeps little is dropped instead, so that it is freed in steps. And without a
   // manifest, salvage would replay a journal's removed frames into a file with the same id.
   const bool is_journaled = core.current.facts()->journal.lease != 0;
+  if (copying == Copying::nothing) {
+    auto whole =
+        is_journaled ? std::nullopt : keep_whole_frames(from, known, end_offset, core.options);
+    if (whole && whole->meta.end_offset == segment.end_offset) whole.reset();
+    return SegmentPrefix{.shortened = std::move(whole)};
+  }
   // The next segment must name the new end, and is begun only after the commit.
   constexpr std::uint64_t next_bytes = 64U << 10U;
   const bool has_room = core.storage->available_bytes().value_or(next_bytes) >= next_bytes;
   if (auto exact = !is_journaled && has_room && (known != nullptr || !may_shorten)
-                       ? shorten_exactly(from, known, end_offset, core.options)
-                       : std::nullopt) {
+                       ? keep_whole_frames(from, known, end_offset, core.options)
+                       : std::nullopt;
+      exact && exact->meta.end_offset == end_offset) {
     prefix = {.shortened = std::move(exact), .has_new_file = !may_shorten};
     const auto name = prefix.scratch_name();
     if (!name) return prefix;

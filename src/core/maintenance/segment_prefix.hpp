@@ -37,6 +37,13 @@ struct SegmentPrefix {
   }
 };
 
+// How much a suffix truncation may copy.
+enum class Copying : std::uint8_t {
+  short_prefix,  // see ReusePolicy::in_place_bytes_min
+  last_frame,
+  nothing,  // the segment keeps the rest of that frame, or all of its records if the result is empty
+};
+
 // `end_offset` is inside `segment`, and `index` is its index unless that is in a file.
 // `append_time_ms` is the log's. Syncs the copy but not its name, which is `<base>.compact`.
 //
@@ -44,7 +51,8 @@ struct SegmentPrefix {
 // is inside a batch whose codec is missing), or the storage's.
 Result<SegmentPrefix> keep_segment_prefix(LogCore& core, const SegmentMeta& segment,
                                           const std::optional<Index>& index,
-                                          std::uint64_t end_offset, std::int64_t append_time_ms);
+                                          std::uint64_t end_offset, std::int64_t append_time_ms,
+                                          Copying copying);
 
 // Durably writes the sealed `segment` without its records below `start`, which is inside it, to
 // `<base>.compact` in `to`. The copy begins at `start`, or with the whole frame that holds it if that

@@ -22,6 +22,7 @@
 #include "storage/file_lock.hpp"
 #include "storage/file_stamp.hpp"
 #include "storage/free_space.hpp"
+#include "storage/name_room.hpp"
 #include "storage/posix_file.hpp"
 #include "storage/reader_lock.hpp"
 #include "storage/storage_name.hpp"
@@ -111,6 +112,7 @@ class FileStorage final : public StorageBackend {
     if (mode == OpenMode::create && retry([&] { return ::ftruncate(fd->get(), 0); }) != 0) {
       return failure(directory_->path_of(name), "empty");
     }
+    if (mode != OpenMode::read && name == checkpoint_spare_name) keep_name_room(*directory_);
     return std::make_unique<PosixFile>(directory_, std::move(owned), *std::move(fd),
                                        mode != OpenMode::read);
   }
@@ -119,8 +121,10 @@ class FileStorage final : public StorageBackend {
     VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(from); !valid) return valid;
     if (auto valid = check_name(to); !valid) return valid;
-    if (::renameat(fd(), std::string(from).c_str(), fd(), std::string(to).c_str()) != 0) {
-      return failure(directory_->path_of(from), "rename to " + std::string(to));
+    const bool has_room = from == checkpoint_spare_name || to == checkpoint_spare_name;
+    while (::renameat(fd(), std::string(from).c_str(), fd(), std::string(to).c_str()) != 0) {
+      auto failed = failure(directory_->path_of(from), "rename to " + std::string(to));
+      if (failed != Errc::no_space || !has_room || !use_name_room(*directory_)) return failed;
     }
     (void)guarded([&] { directory_->idle.on_renamed(from, to); });  // else the file stays open
     return {};
@@ -262,7 +266,7 @@ Result<std::vector<FileEntry>> FileStorage::list() const {
     if (item == nullptr && errno != 0) return failure(directory_->path, "list");
     if (item == nullptr) return entries;
     std::string name(item->d_name);
-    if (name == "." || name == "..") continue;
+    if (name == "." || name == ".." || is_name_room(name)) continue;
     std::optional<FileKind> kind = listed_kind(*item);
     if (!kind) {
       const auto status = stat(name);

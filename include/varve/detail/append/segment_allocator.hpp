@@ -42,7 +42,6 @@ class SegmentAllocator {
   Result<std::shared_ptr<SegmentWriter>> take(Offset base, std::uint64_t body_bytes = 0) {
     const std::lock_guard lock(mutex_);
     VARVE_TRY(prepare_locked(body_bytes));
-    core_.space.make_way();
     std::string name = segment_name(base);
     if (auto taken = core_.storage->stat(name); taken)
       return damage_error(name,
@@ -101,7 +100,7 @@ class SegmentAllocator {
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
     if (spare_ && spare_->capacity() >= least) return {};
     discard_locked();
-    VARVE_TRY(core_.space.renew_reserve());
+    VARVE_TRY(core_.reserve.renew());
     SegmentHeader header;
     header.log = core_.log;
     header.id = next_segment_id_;

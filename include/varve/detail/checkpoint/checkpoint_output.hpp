@@ -86,6 +86,8 @@ class CheckpointOutput final : public CheckpointWriter {
       created_ = true;
       VARVE_TRY_ASSIGN(
           file_, storage_.open(meta_.name(), overwrites_ ? OpenMode::write : OpenMode::create));
+      // A page whose write-back has failed would swallow the writes.
+      if (overwrites_) file_->drop_cache();
       VARVE_TRY(file_->write_at({0}, encode_checkpoint_header(header_)));
     }
     const Bytes data = Bytes(block_).subspan(checkpoint_block_header_bytes);

@@ -1,4 +1,4 @@
-// DiskSpace: the owner of every byte of a log that is not a live record. It knows the state of each,
+// DiskSpace: the owner of every removed record that is still on the disk. It knows the state of each,
 // and decides when it must go. Reclaimer takes the steps that need a commit or the appender.
 #pragma once
 
@@ -15,8 +15,10 @@
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/log_space.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/reuse.hpp"
 #include "varve/detail/segment/segment_space.hpp"
 #include "varve/detail/state/current_version.hpp"
+#include "varve/detail/state/room.hpp"
 #include "varve/detail/state/tasks.hpp"
 #include "varve/detail/store/spare_file.hpp"
 
@@ -24,16 +26,23 @@ namespace varve::inline v0::detail {
 
 // Freeing a large file at once stalls every sync on a file system that discards, so such a file is
 // reused or shrunk in steps. It changes only after StorageFile::resize_if_exclusive has succeeded,
-// under a name that no reader opens. Thread-safe; its two locks are taken after all but that of Tasks.
+// under a name that no reader opens. Thread-safe; its lock is taken after all but that of Tasks.
 class DiskSpace {
  public:
   // How often the time and the free space are checked while removed records are on the disk.
   static constexpr std::chrono::milliseconds poll_interval{1'000};
 
-  // Borrows all four.
-  DiskSpace(StorageBackend& storage, const Options& options, const CurrentVersion& current,
-            Tasks& tasks)
-      : storage_(storage), options_(options), current_(current), tasks_(tasks) {}
+  // Borrows all five.
+  DiskSpace(StorageBackend& storage, const Options& options, const Room& room,
+            const CurrentVersion& current, Tasks& tasks)
+      : policy(ReusePolicy::of(options)),
+        storage_(storage),
+        environment_(options.environment.get()),
+        room_(room),
+        current_(current),
+        tasks_(tasks) {}
+
+  const ReusePolicy policy;
 
   std::vector<SpaceUse> account();
 
@@ -42,16 +51,6 @@ class DiskSpace {
     const auto facts = current_.facts();
     if (facts->start_offset < erased_start_) erased_start_ = 0;
     if (!facts->dropped.empty() || has_tails_ || has_head_to_erase()) tasks_.wake(Work::free_space);
-  }
-  // Before a new segment: the renamed files give way if the log's limit needs their space.
-  void make_way() {
-    if (options_.log_bytes_max == 0) return;
-    const std::lock_guard lock(mutex_);
-    if (files_.empty() || has_room(total_bytes())) return;
-    if (options_.background == Background::manual)  // the next tick may be far away
-      std::erase_if(files_, [&](const File& file) { return remove(file); });
-    else
-      tasks_.wake(Work::free_space);
   }
   // Only a log that begins segments often has a use for old files. One thread at a time.
   void note_new_segment(std::int64_t created_ms) noexcept {
@@ -105,37 +104,15 @@ class DiskSpace {
   }
 
   // Whether the records below the start are erased before the call that removes them returns.
-  bool erases_at_once() const noexcept {
-    return !options_.reuse_segments.value_or(true) && !erases_heads_;
-  }
+  bool erases_at_once() const noexcept { return policy.erases_at_once && !erases_heads_; }
   void erase_heads() {
     erases_heads_ = true;
     note();
   }
-  bool has_head_to_erase() const { return (erases_at_once() || erases_heads_) && head(); }
+  bool has_head_to_erase() const { return (policy.erases_at_once || erases_heads_) && head(); }
   bool is_head_due(Deadline& next);
   void note_head_erased(std::uint64_t start) noexcept;
 
-  // The rest is defined in disk_space_reserve.hpp.
-
-  // Gets the space of the next checkpoint. Appends call it before they take any. Fails only with
-  // Options::checkpoint_reserve_bytes.
-  Result<void> keep_reserve();
-  // The same before a new segment. It also enlarges a reserve that was made on a short disk.
-  Result<void> renew_reserve();
-  // The log needs a reserve even before its first checkpoint, and its state may have grown by the
-  // `record_bytes` since the last one.
-  void expect_checkpoints(std::uint64_t record_bytes = 0);
-  // Renames the reserve to `name`, and returns whether there was one. If so, end_loan() must follow
-  // before any of its space is freed.
-  bool lend_reserve(const std::string& name);
-  void end_loan() noexcept;
-  // After a checkpoint was replaced or given up. Its file becomes the reserve if no new one fits,
-  // because a full disk may not give back what was just deleted.
-  void release_checkpoint(const std::optional<CheckpointMeta>& old);
-
-  // The last step of closing. The reserve may then belong to another writer.
-  void retire();
   // Whether take_file() has renamed any file. Deleting those takes no sync.
   bool has_taken_files() const noexcept { return has_taken_files_; }
 
@@ -147,8 +124,6 @@ class DiskSpace {
   static constexpr std::chrono::milliseconds reuse_time{50'000};
   // A reader that was just passed soon closes the file. If it were the last to, it would free it.
   static constexpr std::chrono::milliseconds reader_time{3'000};
-  static constexpr std::uint64_t small_file_bytes = 1u << 20;
-  static constexpr std::uint64_t ample_bytes = 256u << 20;
 
   struct File {
     std::uint64_t id = 0;
@@ -162,22 +137,31 @@ class DiskSpace {
     OldBytes old{};
   };
 
-  std::int64_t now() const noexcept { return now_ms(options_.environment.get(), Precision::exact); }
+  std::int64_t now() const noexcept { return now_ms(environment_, Precision::exact); }
   bool is_within(std::int64_t since_ms, std::chrono::milliseconds time) const noexcept {
     const std::int64_t now_ms = now();
     return since_ms <= now_ms && since_ms > now_ms - time.count();
   }
-  bool is_forced() const noexcept { return options_.reuse_segments.value_or(false); }
-  bool has_room(std::uint64_t bytes) const noexcept;
+  // Old bytes must take neither the log's allowance nor space that others may soon need.
+  bool has_room(std::uint64_t bytes) const noexcept {
+    return room_.allows(current_.list()->sealed, bytes) && has_disk_room(bytes);
+  }
   bool has_disk_room(std::uint64_t bytes) const noexcept {
     const auto available = storage_.unused_bytes();
-    return !available || *available >= 4 * bytes + (is_forced() ? 0 : ample_bytes);
+    return !available || *available >= 4 * bytes + policy.free_bytes_min;
   }
   // A scan tells a reused file's old frames from new ones by their lower offsets.
   bool is_below_start(const OldBytes& old) const {
     return old.end_offset <= current_.facts()->start_offset;
   }
+  // Each new segment uses up a kept file, so the limit need not be checked again for that.
+  std::uint64_t counted_bytes(const File& file) const noexcept {
+    return file.is_kept ? room_.as_segment(file.old.bytes) : file.old.bytes;
+  }
   std::optional<std::uint64_t> head() const;
+  bool cannot_wait(const File& file) const noexcept {
+    return !file.is_kept && !policy.shrinks_files;
+  }
   bool remove(const File& file) const {
     const auto removed = storage_.remove(free_name(file.id));
     return removed || is_missing(removed.error());
@@ -187,11 +171,10 @@ class DiskSpace {
   std::uint64_t total_bytes() const noexcept;
   bool wants_another(const OldBytes& old) const;
   bool shrink(File& file, std::uint64_t step_bytes) const;
-  // This needs reserve_mutex_.
-  Result<void> grow_reserve();
 
   StorageBackend& storage_;
-  const Options& options_;
+  Environment* const environment_;
+  const Room& room_;
   const CurrentVersion& current_;
   Tasks& tasks_;
   std::int64_t last_begun_ms_ = no_time;
@@ -205,13 +188,6 @@ class DiskSpace {
   std::mutex mutex_;
   std::vector<File> files_;  // oldest first
   std::vector<Tail> tails_;
-
-  std::mutex reserve_mutex_;
-  std::atomic<bool> has_reserve_{false};  // all that is needed, which may be none
-  std::atomic<bool> is_reserve_short_{false};
-  std::atomic<std::uint64_t> expected_growth_{0};  // zero: no checkpoint is expected
-  bool is_lent_ = false;
-  bool is_retired_ = false;
 };
 
 inline std::vector<SpaceUse> DiskSpace::account() {
@@ -245,20 +221,21 @@ inline std::vector<DroppedSegment> DiskSpace::deletable() const {
 }
 
 inline bool DiskSpace::take_file(const DroppedSegment& segment, const std::string& name) {
-  if (!options_.reuse_segments.value_or(options_.segment_bytes >= small_file_bytes)) return false;
+  if (!policy.takes_files) return false;
   const std::lock_guard lock(mutex_);
   File file{segment.id, {whole_pages(segment.used_bytes), now(), segment.end_offset}};
   file.is_kept = wants_another(file.old) && std::ranges::none_of(tails_, [&](const Tail& tail) {
                    return tail.segment.id == segment.id;
                  });
-  if (!file.is_kept && !is_forced() && options_.background == Background::manual) return false;
+  if (cannot_wait(file)) return false;
   const auto status = storage_.stat(name);
   if (!status) return false;
   // A new segment reserves a megabyte, however little it gets.
   const bool is_large = status->size > small_file_bytes ||
                         (status->size == small_file_bytes && file.old.bytes > small_file_bytes / 2);
   file.old.bytes = file.is_kept ? std::min(status->size, file.old.bytes) : status->size;
-  if ((!is_large && !is_forced()) || !has_room(total_bytes() + file.old.bytes)) return false;
+  if ((!is_large && !policy.takes_all) || !has_room(total_bytes() + counted_bytes(file)))
+    return false;
 
   const std::string free = free_name(file.id);
   files_.reserve(files_.size() + 1);
@@ -283,17 +260,19 @@ inline void DiskSpace::note_gone(const std::vector<DroppedSegment>& gone) {
 
 inline std::optional<OldBytes> DiskSpace::take_spare(std::uint64_t bytes_max) {
   const std::lock_guard lock(mutex_);
-  for (auto file = files_.begin(); file != files_.end(); ++file) {
-    if (!file->is_kept || !file->is_renamed) continue;
-    OldBytes old = file->old;
-    old.bytes = std::min(old.bytes, bytes_max);
-    if (is_below_start(old) &&
-        recycle_file(storage_, free_name(file->id), spare_name, old.bytes, segment_header_bytes)) {
-      files_.erase(file);
-      return old;
+  for (auto file = files_.begin(); file != files_.end();) {
+    if (file->is_kept && file->is_renamed) {
+      OldBytes old = file->old;
+      old.bytes = std::min(old.bytes, bytes_max);
+      if (is_below_start(old) && recycle_file(storage_, free_name(file->id), spare_name, old.bytes,
+                                              segment_header_bytes)) {
+        files_.erase(file);
+        return old;
+      }
+      file->is_kept = false;
+      tasks_.wake(Work::free_space);
     }
-    file->is_kept = false;
-    tasks_.wake(Work::free_space);
+    file = cannot_wait(*file) && remove(*file) ? files_.erase(file) : file + 1;
   }
   return std::nullopt;
 }
@@ -302,7 +281,7 @@ inline bool DiskSpace::return_spare(std::uint64_t id, const OldBytes& old) {
   const std::lock_guard lock(mutex_);
   const File file{id, old, may_stay(old) && wants_another(old), /*is_renamed=*/true};
   files_.reserve(files_.size() + 1);
-  if (!storage_.rename(spare_name, free_name(id))) return false;
+  if (cannot_wait(file) || !storage_.rename(spare_name, free_name(id))) return false;
   files_.insert(files_.begin(), file);
   tasks_.wake(Work::free_space);
   return true;
@@ -317,7 +296,8 @@ inline void DiskSpace::free_some(Deadline& next) {
     file.is_kept = file.is_kept && is_within(file.old.dropped_ms, reuse_time);
   std::erase_if(files_, [&](const File& file) {
     const auto time = file.is_shared ? reader_time : keep_time;
-    return !(may_wait && is_within(file.old.dropped_ms, time)) && remove(file);
+    return (cannot_wait(file) || !may_wait || !is_within(file.old.dropped_ms, time)) &&
+           remove(file);
   });
   if (!files_.empty()) be_called_in(next, poll_interval);
 
@@ -346,20 +326,9 @@ inline bool DiskSpace::shrink(File& file, std::uint64_t step_bytes) const {
   return true;
 }
 
-// Old bytes must take neither the log's allowance nor space that others may soon need.
-inline bool DiskSpace::has_room(std::uint64_t bytes) const noexcept {
-  if (options_.log_bytes_max != 0) {
-    std::uint64_t used = bytes + options_.segment_bytes;
-    const auto list = current_.list();
-    for (const SegmentMeta& meta : list->sealed) used += meta.end_position;
-    if (used > options_.log_bytes_max) return false;
-  }
-  return has_disk_room(bytes);
-}
-
 inline std::uint64_t DiskSpace::total_bytes() const noexcept {
   std::uint64_t total = 0;
-  for (const File& file : files_) total += file.old.bytes;
+  for (const File& file : files_) total += counted_bytes(file);
   for (const Tail& tail : tails_) total += tail.old.bytes;
   return total;
 }
@@ -367,7 +336,7 @@ inline std::uint64_t DiskSpace::total_bytes() const noexcept {
 inline bool DiskSpace::wants_another(const OldBytes& old) const {
   const auto kept = static_cast<std::size_t>(std::ranges::count_if(files_, &File::is_kept));
   return kept < kept_max && is_below_start(old) &&
-         (is_forced() || is_within(earlier_begun_ms_, keep_time / 2));
+         (policy.takes_all || is_within(earlier_begun_ms_, keep_time / 2));
 }
 
 // ---- removed records in a segment that stays ---------------------------------------------------

@@ -20,9 +20,10 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/policy/policies.hpp"
+#include "varve/detail/state/checkpoint_reserve.hpp"
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/current_checkpoint.hpp"
-#include "varve/detail/state/disk_space_reserve.hpp"
+#include "varve/detail/state/disk_space.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/log_clock.hpp"
 #include "varve/detail/state/positions.hpp"
@@ -87,7 +88,8 @@ struct LogCore {
   CurrentVersion current{
       marks, options.log_bytes_max != 0 && options.access == Access::read_write ? &room : nullptr};
   SegmentCache segments;
-  DiskSpace space{*storage, options, current, tasks};
+  DiskSpace space{*storage, options, room, current, tasks};
+  CheckpointReserve reserve{*storage, options, current};
   Pins pins;
   std::atomic<std::int64_t> uncounted_pins{0};  // may be created before the next count
   Truncations& truncations = current.truncations();

@@ -25,7 +25,7 @@ namespace varve::inline v0::detail {
 inline std::string holder_name(const Hold& hold) {
   if (hold.kind == HoldKind::checkpoint) return "the checkpoint";
   if (hold.kind == HoldKind::replication) return "replication";
-  if (hold.owner.empty()) return "a Pin, subscription or snapshot";
+  if (hold.owner.empty()) return "a Pin or subscription";
   return (hold.kind == HoldKind::pin ? "the pin '" : "the reader or pin '") + hold.owner + "'";
 }
 
@@ -117,13 +117,32 @@ class Room {
                             "truncate the prefix, or raise the limit"};
   }
 
+  // Whether the limit leaves room for the active segment and `bytes` of removed records.
+  bool allows(const SegmentTable& sealed, std::uint64_t bytes) const noexcept {
+    return bytes_max_ == 0 || bytes_of(sealed) + segment_bytes_ + bytes <= bytes_max_;
+  }
+
+  // What the limit counts for a file that will become a segment.
+  std::uint64_t as_segment(std::uint64_t bytes) const noexcept {
+    return bytes_max_ == 0 ? bytes : std::max<std::uint64_t>(bytes, segment_bytes_);
+  }
+
+  // The end of the oldest segments without which the log is not full, or zero. `ahead`: nor after
+  // the next roll.
+  std::uint64_t end_of_excess(const SegmentTable& sealed, bool ahead) const noexcept {
+    std::uint64_t bytes = bytes_of(sealed) + std::uint64_t{segment_bytes_} * (ahead ? 2 : 1);
+    std::uint64_t end = 0;
+    for (const SegmentMeta& meta : sealed) {
+      if (bytes - uncounted(meta) <= bytes_max_) break;
+      bytes -= meta.end_position;
+      end = meta.end_offset;
+    }
+    return end;
+  }
+
   // Each of these two is called by one thread at a time.
   void set_sealed(const SegmentTable& sealed) noexcept {
-    std::uint64_t bytes = 0;
-    for (const SegmentMeta& meta : sealed) bytes += meta.end_position;
-    // The oldest may be from a larger segment_bytes. Retention deletes it only after more appends.
-    if (!sealed.empty())
-      bytes -= std::max(sealed.front().end_position, segment_bytes_) - segment_bytes_;
+    const std::uint64_t bytes = sealed.empty() ? 0 : bytes_of(sealed) - uncounted(sealed.front());
     overfull_.store(bytes >= segment_bytes_ && bytes - segment_bytes_ >= bytes_max_);
     set(log_full_, bytes + segment_bytes_ > bytes_max_);
   }
@@ -133,6 +152,17 @@ class Room {
   WatchedEvent& changed() noexcept { return changed_; }
 
  private:
+  static std::uint64_t bytes_of(const SegmentTable& sealed) noexcept {
+    std::uint64_t bytes = 0;
+    for (const SegmentMeta& meta : sealed) bytes += meta.end_position;
+    return bytes;
+  }
+
+  // The oldest may be from a larger segment_bytes. Retention deletes it only after more appends.
+  std::uint64_t uncounted(const SegmentMeta& oldest) const noexcept {
+    return std::max(oldest.end_position, segment_bytes_) - segment_bytes_;
+  }
+
   void set(std::atomic<bool>& flag, bool full) noexcept {
     if (flag.load(std::memory_order_relaxed) == full) return;
     flag.store(full);

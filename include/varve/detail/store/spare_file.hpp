@@ -63,6 +63,7 @@ inline bool recycle_checkpoint(StorageBackend& storage, std::string_view name) {
 // Makes `content` the durable content of a file that may be longer.
 inline Result<void> fill_spare(StorageBackend& storage, std::string_view spare, Bytes content) {
   VARVE_TRY_ASSIGN(const auto file, storage.open(spare, OpenMode::write));
+  file->drop_cache();  // a page whose write-back has failed would swallow the write
   VARVE_TRY(file->write_at({0}, content));
   VARVE_TRY(file->resize(content.size()));
   return file->sync();
