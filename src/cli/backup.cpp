@@ -2,6 +2,7 @@
 #include <filesystem>
 #include <functional>
 #include <system_error>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -13,6 +14,7 @@
 #include "truncate.hpp"
 #include "varve/detail/base/dry_run.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/log_store.hpp"
 #include "varve/snapshot.hpp"
 
 namespace varve::cli {
@@ -47,7 +49,18 @@ Result<void> restore_and_truncate(const std::filesystem::path& to, Offset end,
       restore(command.from, to, {.progress = progress, .file_mode = command.file_mode});
   if (!copied) return copied.error();
   Result<Log> log = Log::open(to, truncating(command.cipher));
-  return log ? truncate_and_close(*log, end) : log.error();
+  if (!log) return log.error();
+  const Result<bool> erased = truncate_and_erase(*log, end);
+  if (!erased.has_value()) return erased.error();
+  const std::vector<SegmentInfo> segments = log->segments();
+  if (auto closed = log->close(); !closed || *erased) return closed;
+  // The file system cannot tell the log that nobody else has these files, but nobody has.
+  std::error_code error;
+  for (const SegmentInfo& segment : segments) {
+    if (segment.sealed) std::filesystem::resize_file(to / segment.file, segment.bytes, error);
+    if (error) return Error(error, (to / segment.file).string() + ": resize");
+  }
+  return {};
 }
 
 // The whole backup is restored to a folder in TO, which keeps writers from creating a log in TO, and

@@ -142,6 +142,14 @@ Exit run(const TrimCommand& command) {
   if (!command.dry_run) {
     done = log->truncate_prefix(*start);
     if (!done && log->start_offset() < *start) return fail(done.error());
+    if (!done && done.error() == Errc::no_space) {
+      complain(
+          "warning: some of the deleted records may still be in the first segment, because the "
+          "disk "
+          "has no room for a copy of its rest; they leave with that segment, or with the next trim "
+          "that has room");
+      done = {};
+    }
     if (done) done = log->close();
   }
   Output output;

@@ -13,6 +13,7 @@
 #include "place.hpp"
 #include "terminal.hpp"
 #include "varve/detail/base/dry_run.hpp"
+#include "varve/log_store.hpp"
 
 namespace varve::cli {
 namespace {
@@ -50,6 +51,16 @@ Result<void> check_checkpoint_stays(const Log& log, Offset new_end) {
                            new_end.value, checkpoint->info().offset.value));
 }
 
+Result<void> truncate_and_close(Log& log, Offset new_end) {
+  const Result<bool> erased = truncate_and_erase(log, new_end);
+  if (!erased.has_value()) return erased.error();
+  if (!*erased)
+    complain(
+        "warning: some of the deleted records may still be in the last segment, because the disk "
+        "has no room for its copy and it cannot be shortened; the next writer erases them");
+  return log.close();
+}
+
 }  // namespace
 
 Result<OffsetRange> plan_truncation(const Log& log, const Place& from) {
@@ -82,13 +93,7 @@ Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std:
 Options truncating(std::shared_ptr<const Cipher> cipher) {
   Options options = looking(std::move(cipher));
   options.access = Access::read_write;
-  options.reuse_segments = false;  // so that the records are erased before the command ends
   return options;
-}
-
-Result<void> truncate_and_close(Log& log, Offset new_end) {
-  const Result<void> truncated = log.truncate_suffix(new_end);
-  return truncated ? log.close() : truncated;
 }
 
 Exit run(const TruncateCommand& command) {

@@ -16,8 +16,7 @@ Result<OffsetRange> plan_truncation(const Log& log, const Place& from);
 Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std::string& action,
                                  bool dry_run);
 
-// Truncates the log, erases the records, and closes it. The log has these options.
+// The options of the log that is truncated.
 Options truncating(std::shared_ptr<const Cipher> cipher);
-Result<void> truncate_and_close(Log& log, Offset new_end);
 
 }  // namespace varve::cli
