@@ -48,7 +48,7 @@ PARTS = {
         "include/varve/detail/store/frame_reader.hpp",
         "include/varve/detail/store/store.hpp",
     ],
-    "manifest": ["include/varve/detail/manifest/manifest.hpp", "include/varve/detail/manifest/manifest_slots.hpp"],
+    "manifest": ["include/varve/detail/manifest/manifest.hpp", "include/varve/detail/manifest/old_manifest.hpp"],
 }
 
 

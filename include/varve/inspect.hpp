@@ -32,6 +32,8 @@ struct VerifyReport {
   std::vector<std::string> stale_indexes{};    // to be rebuilt; harmless
   std::vector<std::string> unknown_files{};    // not varve's
   std::optional<CheckpointInfo> checkpoint{};  // as listed; see `damage`
+  // A copy of the manifest beside an intact one. The next writer repairs it.
+  std::vector<Damage> repairable{};
 
   bool intact() const noexcept { return damage.empty(); }
 };

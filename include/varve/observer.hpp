@@ -51,6 +51,9 @@ struct RecoveryReport {
   std::vector<Damage> lost{};
   std::vector<std::string> unknown_files{};  // not varve's; kept
   std::chrono::microseconds took{0};
+  // A writer found a copy of the manifest damaged, torn or missing. It has written that again from
+  // the other copy, or will once the disk has room.
+  std::vector<Damage> repairable{};
 };
 
 // What compaction did to a log's sealed segments, or would do.

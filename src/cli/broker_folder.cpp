@@ -10,7 +10,8 @@ namespace {
 
 bool holds_broker(const std::filesystem::path& directory) {
   std::error_code ignored;
-  return std::filesystem::exists(directory / "_metadata" / "MANIFEST", ignored);
+  return std::filesystem::exists(directory / "_metadata" / "MANIFEST", ignored) ||
+         std::filesystem::exists(directory / "_metadata" / "MANIFEST.2", ignored);
 }
 
 // A table, or a partition: TOPIC-PARTITION.ID.

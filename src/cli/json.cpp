@@ -67,6 +67,7 @@ Json json_of(const VerifyReport& report) {
           {"offsets", json_of(report.offsets)},
           {"damage", json_of(report.damage)},
           {"torn", json_of(report.torn)},
+          {"repairable", json_of(report.repairable)},
           {"stale_indexes", json_of(report.stale_indexes)},
           {"unknown_files", json_of(report.unknown_files)},
           {"checkpoint", json_of(report.checkpoint)}};

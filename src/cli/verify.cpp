@@ -22,6 +22,8 @@ Result<VerifyReport> verify_directory(const std::filesystem::path& directory) {
 void print_text(const VerifyReport& report, Output& output) {
   for (const Damage& damage : report.damage) output.line("damaged   " + to_text(damage));
   for (const Damage& torn : report.torn) output.line("torn      " + to_text(torn));
+  for (const Damage& one : report.repairable)
+    output.line("repair    " + to_text(one) + "; the next writer repairs it");
   for (const std::string& file : report.stale_indexes) output.line("stale     " + file);
   for (const std::string& file : report.unknown_files) output.line("unknown   " + file);
   output.line(

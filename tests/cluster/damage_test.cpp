@@ -39,6 +39,10 @@ void flip_bit(const fs::path& file, std::size_t position) {
       .put(changed);
 }
 
+void damage_manifest(const fs::path& folder) {
+  for (const char* name : {"MANIFEST", "MANIFEST.2"}) flip_bit(folder / name, 70);
+}
+
 void copy_over(const fs::path& from, const fs::path& to) {
   fs::remove_all(to);
   fs::copy(from, to, fs::copy_options::recursive);
@@ -469,7 +473,7 @@ TEST_CASE("cluster: a replica that cannot open is rebuilt", "[cluster][damage]")
   TestCluster nodes;
   start_with_topic(nodes);
   nodes.stop(1);
-  flip_bit(folder_on(nodes, 1, prefix) / "MANIFEST", 70);
+  damage_manifest(folder_on(nodes, 1, prefix));
 
   nodes.start({1});
   REQUIRE(comes_true([&] { return nodes.node(1).events->count("replica_damaged") > 0; }));
@@ -523,8 +527,7 @@ TEST_CASE("cluster: the only replica is not deleted, and a recovery saves its in
   nodes.stop(owner);
   const fs::path folder = folder_on(nodes, owner, "t-");
   const fs::path segment = folder / "00000000000000000000.log";
-  truncates ? fs::resize_file(segment, content_of(segment).find("v05"))
-            : flip_bit(folder / "MANIFEST", 70);
+  truncates ? fs::resize_file(segment, content_of(segment).find("v05")) : damage_manifest(folder);
 
   nodes.start({owner});
   REQUIRE(comes_true([&] { return nodes.node(owner).events->count("replica_damaged") > 0; }));
@@ -542,7 +545,7 @@ TEST_CASE("cluster: a lone node recovers its damaged metadata", "[cluster][damag
   TestCluster nodes(1);
   start_with_topic(nodes, 1);
   nodes.stop(1);
-  flip_bit(nodes.node(1).directory / "_cluster/MANIFEST", 70);
+  damage_manifest(nodes.node(1).directory / "_cluster");
   nodes.open(1);
   CHECK(comes_true([&] {
     return status(nodes[1]).waiting_for.find("own metadata is damaged") != std::string::npos;

@@ -34,7 +34,7 @@ TEST_CASE("close: a reader with an old list does not change the last manifest", 
   storage->on_call([&](StorageOp op, std::string_view name) {
     // Compaction replaces two segments, and stops in its next commit.
     if (op == StorageOp::rename && name.ends_with(detail::compact_suffix)) ++replaced;
-    if (op == StorageOp::sync && name == "MANIFEST.spare" && replaced == 2) {
+    if (op == StorageOp::sync && name.starts_with("MANIFEST") && replaced == 2) {
       is_committing = true;
       has_read.wait(false);
     }

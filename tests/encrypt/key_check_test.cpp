@@ -3,6 +3,7 @@
 #include "support/checkpoints.hpp"
 #include "support/compacted_replica.hpp"
 #include "support/log_files.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/paths.hpp"
 #include "support/toy_cipher.hpp"
 #include "varve/detail/base/key_names.hpp"
@@ -77,7 +78,7 @@ TEST_CASE("keys: a key is listed before its first use, and not earlier", "[encry
     CHECK_FALSE(append_text(log, "refused"));
     CHECK(append_text(log, "stored").value() == Offset{0});
   }
-  REQUIRE(storage->remove("MANIFEST"));
+  lose_manifest(*storage);
   REQUIRE(salvage(*storage));
   CHECK(open_log(storage).key_names().value() == KeyNames{{1, 1}});
 }

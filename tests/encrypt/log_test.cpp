@@ -9,6 +9,7 @@
 #include "support/compacted_replica.hpp"
 #include "support/encoded.hpp"
 #include "support/log_files.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/paths.hpp"
 #include "support/run_codec.hpp"
 #include "varve/detail/store/store.hpp"
@@ -184,7 +185,7 @@ TEST_CASE("encryption: a missing or wrong key is an error and changes nothing", 
       CHECK(fails_with(Log::open(storage, other), Errc::unsupported_format, {"key 1"}));
       other.access = Access::read_only;
     } else if (GENERATE(false, true)) {
-      REQUIRE(storage->remove("MANIFEST"));
+      lose_manifest(*storage);
       REQUIRE(salvage(*storage));
     }
     Log log = open_log(storage, other);

@@ -1,4 +1,4 @@
-// MANIFEST, or a slot of MANIFEST.spare: any bytes. What decodes means the same when encoded again, and can be stored and
+// A copy of the manifest, or an old slot: any bytes. What decodes means the same when encoded again, and can be stored and
 // loaded.
 //
 // With the first byte odd the counts, the size and the check are made to fit, so that what the
@@ -65,7 +65,8 @@ void check(Bytes file) {
        "a table of segments gives back what it was made of");
 
   const Buffer encoded = encode_manifest(*decoded);
-  must(encoded.size() == file.size(), "encoding takes the room that it took");
+  must(encoded.size() <= file.size() + manifest_path_at - manifest_fixed_bytes,
+       "encoding takes the room that it took, but for the fields of later versions");
   const auto again = decode_manifest(encoded);
   must(again && same(*decoded, *again), "what decodes encodes to the same meaning");
 
@@ -82,20 +83,23 @@ void check(Bytes file) {
        "what was committed can be loaded");
 }
 
-// The same bytes in one slot, beside a MANIFEST that is torn.
-void check_slot(Bytes file) {
+// The same bytes as the second copy, or in a slot of release 0.6, beside a MANIFEST that is torn.
+void check_stand_in(Bytes file) {
+  const bool is_old = file.size() < manifest_fixed_bytes || version_of(file) < manifest_version;
   Buffer spare(2 * whole_pages(file.size()));
-  const std::uint64_t slot = file.size() / 16 % 2;
-  for (std::size_t at = 0; at < file.size(); ++at) spare[slot_position(slot, at).value] = file[at];
+  const std::size_t slot = file.size() / 16 % 2;
+  for (std::size_t at = 0; at < file.size(); ++at)
+    spare[at + (at / manifest_page_bytes + slot) * manifest_page_bytes] = file[at];
   const auto storage = make_memory_storage();
   must(write_new_file(*storage, manifest_name, {}) &&
-           write_new_file(*storage, manifest_spare_name, spare),
+           (is_old ? write_new_file(*storage, manifest_spare_name, spare)
+                   : write_new_file(*storage, manifest_second_name, file)),
        "files can be written");
   const auto decoded = decode_manifest(file);
   const auto loaded = load_manifest(*storage);
   must(!decoded || (loaded.has_value() && *loaded && same(*decoded, **loaded)),
-       "a slot is read as the manifest that it holds");
-  must(settle_manifest(*storage).has_value(), "any slots can be settled");
+       "a stand-in is read as the manifest that it holds");
+  must(settle_manifest(*storage).has_value(), "any files can be settled");
 }
 
 }  // namespace
@@ -123,6 +127,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (reseal) fuzz::reseal_manifest(file);
   file.shrink_to_fit();
   check(file);
-  check_slot(file);
+  check_stand_in(file);
   return 0;
 }

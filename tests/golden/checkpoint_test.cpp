@@ -25,7 +25,7 @@ std::string golden_state() { return std::string(65'536, 'a') + "the second block
 
 Files make_checkpointed_log() {
   const auto storage = make_memory_storage();
-  Log log = open_log(storage, small_options());
+  Log log = open_log(storage, with_first_epoch(small_options()));
   append_known(log, 12, Ack::disk);
   REQUIRE(log.checkpoint({8}, bytes(golden_state()), {.keep_from = Offset{5}}));
   REQUIRE(log.close());

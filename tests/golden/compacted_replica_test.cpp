@@ -65,7 +65,7 @@ TEST_CASE("golden: a compacted replica and its image are written byte for byte",
   make_golden_replica(replica);
   CHECK(replica.image()->next(one_part_bytes).value() == read_golden_v2("image").at("PART"));
   REQUIRE(replica.log->close());
-  const Files made = copy_files(*replica.storage);
+  const Files made = with_plain_manifest(copy_files(*replica.storage));
   for (const auto& [name, content] : read_golden_v2("replica")) {
     CAPTURE(name);
     if (name != "REPLICA") CHECK(made.at(name) == content);  // its layout follows the page size

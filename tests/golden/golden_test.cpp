@@ -59,6 +59,7 @@ Options golden_options() {
   options.segment_bytes = 16u << 10;
   options.index_interval_bytes = 2048;
   options.first_offset = {first};
+  options.epoch = CopyEpoch::next;
   options.background = Background::manual;
   options.environment = std::make_shared<GoldenEnvironment>();
   return options;

@@ -29,7 +29,7 @@ test::Files read_golden_folder(const std::string& name) {
 
 Log open_journaled(const std::shared_ptr<StorageBackend>& log,
                    const std::shared_ptr<StorageBackend>& journal) {
-  Options options = test::small_options();
+  Options options = test::with_first_epoch(test::small_options());
   options.journal = varve::Journal::open(journal, {.write_back_bytes = 64u << 10,
                                                    .background = Background::manual,
                                                    .environment = options.environment})
@@ -102,9 +102,9 @@ TEST_CASE("golden: a journal keeps version 1 until it is enabled", "[golden]") {
                   .value();
     for (int i = 0; i < 6; ++i) REQUIRE(test::append_text(log, "x", {}));
     REQUIRE(journal->write_back());
-    CHECK(manifest_version_of(*storage) == 1);
+    CHECK(manifest_version_of(*storage) == detail::manifest_version);
   }
-  CHECK(manifest_version_of(*storage) == 1);
+  CHECK(manifest_version_of(*storage) == detail::manifest_version);
   check_carried_log("b", varve::Journal::open(storage, options).value());
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 test::Files make_reused_log() {
   const auto storage = make_memory_storage();
-  Log log = test::open_log(storage, test::reusing());
+  Log log = test::open_log(storage, test::with_first_epoch(test::reusing()));
   test::append_known(log, 700, Ack::os);
   REQUIRE(log.truncate_prefix(log.segments().end()[-2].offsets.begin));
   REQUIRE(log.truncate_suffix({670}));

@@ -8,6 +8,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/paths.hpp"
+#include "support/plain_manifest.hpp"
 #include "support/toy_cipher.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/endian.hpp"
@@ -26,7 +27,7 @@ Options with_toy_key(Options options) {
 
 Files log_with_values(const Options& options = small_options()) {
   const auto storage = make_memory_storage();
-  Log log = open_log(storage, options);
+  Log log = open_log(storage, with_first_epoch(options));
   REQUIRE(store_value(log, "vote", bytes("term 7, node 2")));
   REQUIRE(store_value(log, "members", bytes("1 2 3")));
   REQUIRE(log.close());
@@ -36,7 +37,7 @@ Files log_with_values(const Options& options = small_options()) {
 Files encrypted_backup() {
   const auto backup = make_memory_storage();
   REQUIRE(snapshot(*memory_with(log_with_values(with_toy_key(small_options()))), *backup));
-  Files files = copy_files(*backup);
+  Files files = with_plain_manifest(copy_files(*backup));
   files.erase("LOCK");
   return files;
 }

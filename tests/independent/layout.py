@@ -3,7 +3,7 @@
 import gzip
 import struct
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -24,7 +24,7 @@ COMPACTED_PREFIX_SIZE = 16
 COMPACTED_SPAN_MAX = 1 << 31
 COMPACTED_ID = 1 << 63
 CLEAN_FLAG, SALVAGING_FLAG, REPLICATED_FLAG, TRUNCATING_FLAG = 1, 2, 4, 8
-ENCRYPTED_FLAG, COPY_FLAG, VALUES_FLAG = 16, 64, 128
+ENCRYPTED_FLAG, CHECKPOINT_FLAG, COPY_FLAG, VALUES_FLAG, PINS_FLAG = 16, 32, 64, 128, 256
 REPLICA_SIZE, REPLICA_COPIES, REPLICA_COPY_SIZE = 36864, (4096, 20480), 16384
 LAG_SAYS_NOTHING = 0xFFFFFFFF
 RUNNING_CHECK_FACTOR = 0x9E3779B97F4A7C15
@@ -128,11 +128,31 @@ def is_whole(data: bytes) -> bool:
     return len(data) >= 128 and data[:8] == b"VARVEMAN" and xxh3(data[:-8]) == int.from_bytes(data[-8:], "little")
 
 
-def find_manifest(main: bytes, spare: bytes) -> bytes:
-    """The bytes of the manifest, given those of MANIFEST and MANIFEST.spare."""
-    is_pointer = is_whole(main) and int.from_bytes(main[8:12], "little") == 6
-    if is_whole(main) and not is_pointer:
-        return main
+def number_at(data: bytes, at: int, size: int) -> int:
+    return int.from_bytes(data[at:at + size], "little")
+
+
+def copy_in(file: bytes) -> bytes:
+    """The valid manifest with which a file begins, or nothing."""
+    return next((copy for copy in (file, file[:number_at(file, 12, 4)]) if is_whole(copy)), b"")
+
+
+def find_manifest(files: Mapping[str, bytes]) -> bytes:
+    """The bytes of the log's manifest."""
+    require("MANIFEST" in files or "MANIFEST.2" in files, "it is missing")
+    first, second = (copy_in(files.get(name, b"")) for name in ("MANIFEST", "MANIFEST.2"))
+    if number_at(first, 8, 4) == 6 or not first and "MANIFEST.2" not in files:
+        return find_in_slots(first, files.get("MANIFEST.spare", b""))
+    if first and number_at(first, 8, 4) not in (1, 2, 3, 4, 7):
+        return first
+    valid = [copy for copy in (first, second if number_at(second, 8, 4) >= 7 else b"") if copy]
+    require(len({copy[16:32] for copy in valid}) == 1, "it has no valid copy, or two of different logs")
+    return max(valid, key=lambda copy: number_at(copy, 32, 8))
+
+
+def find_in_slots(main: bytes, spare: bytes) -> bytes:
+    """The manifest of a log that release 0.6 did not close. `main` is the pointer, or empty."""
+    is_pointer = bool(main)
     pages = [spare[at:at + 4096] for at in range(0, len(spare) - 4095, 4096)]
     slots = [b"".join(pages[first::2]) for first in (0, 1)]
     copies = [slot[:int.from_bytes(slot[12:16], "little")] for slot in slots]
@@ -140,8 +160,8 @@ def find_manifest(main: bytes, spare: bytes) -> bytes:
     if is_pointer and not valid:
         retired = [b"VARVEMAN" + copy[8:] for copy in copies if copy[:8] == bytes(8)]
         valid = [copy for copy in retired if is_whole(copy) and copy[16:32] == main[16:32]]
-    require(bool(valid) or not is_pointer, "neither of its slots is valid")
-    return max(valid, key=lambda copy: int.from_bytes(copy[32:40], "little"), default=main)
+    require(bool(valid), "no copy or slot of it is valid")
+    return max(valid, key=lambda copy: number_at(copy, 32, 8))
 
 
 def read_manifest(data: bytes) -> Manifest:
@@ -150,19 +170,25 @@ def read_manifest(data: bytes) -> Manifest:
     (magic, version, size, log_id, _generation, start, next_id, flags, compared, epochs, segments, dropped,
      next_offset, next_sequence, next_position, append_time, cleaned, compacted, zero) = layout.unpack_from(data)
     require(xxh3(data[:-8]) == int.from_bytes(data[-8:], "little"), "its check does not match")
-    has_prefix = version == 3 or version == 2 and bool(flags & REPLICATED_FLAG)
+    has_prefix = version in (3, 7) or version == 2 and bool(flags & REPLICATED_FLAG)
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
     known_flags = CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG | ENCRYPTED_FLAG | COPY_FLAG | VALUES_FLAG
+    known_flags |= CHECKPOINT_FLAG | PINS_FLAG if version == 7 else 0
     require(not flags & 0xFFFF & ~known_flags, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
-    checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version == 3))
+    checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version in (3, 7)))
+    if version == 7:
+        [(lease, _renewals, _zero, _stamp)], end = unpack_table("<QIIQ", data, end, 1)
+        require(lease == 0, "it needs a journal", Unknown)
+        checkpoints = checkpoints if flags & CHECKPOINT_FLAG else []
     epoch_table, end = unpack_table("<IIQ", data, end, epochs)
     segment_table, end = unpack_table("<QQQQQQqII", data, end, segments)
     dropped_table, end = unpack_table("<QQ", data, end, dropped)
     replaced_table, end = unpack_table("<QQQQ", data, end, compacted)
-    require(size == len(data) == end + 8, "it does not have the size that it gives")
+    is_padded = version == 7 and end + 8 <= size and not data[end:-8].strip(b"\0")
+    require(size == len(data) and (size == end + 8 or is_padded), "it does not have the size that it gives")
     manifest = Manifest(log_id, bool(flags & CLEAN_FLAG), bool(flags & REPLICATED_FLAG), bool(flags & TRUNCATING_FLAG), start,
                         next_id, (next_offset, next_sequence, next_position), append_time,
                         [Epoch(*e) for e in epoch_table], [Entry(*s) for s in segment_table],

@@ -52,8 +52,7 @@ class LogReader:
     def __init__(self, files: Mapping[str, bytes]) -> None:
         self.files = files
         try:
-            require("MANIFEST" in files, "it is missing")
-            self.manifest = read_manifest(find_manifest(files["MANIFEST"], files.get("MANIFEST.spare", b"")))
+            self.manifest = read_manifest(find_manifest(files))
         except Invalid as invalid:
             raise Damage("MANIFEST", 0, invalid) from None
         self.high_watermark = 1 << 63  # the end of all offsets
@@ -298,7 +297,7 @@ def durable_ends(segment: Segment, begin: int, base_position: int) -> Iterator[i
 
 def load(directory: Path) -> dict[str, bytes]:
     """The files that are the log. Whatever else is there holds nothing of it."""
-    part = re.compile(r"MANIFEST(\.spare)?|REPLICA|\d{20}\.(log|idx|compact|[0-9a-f]{16}\.checkpoint)")
+    part = re.compile(r"MANIFEST(\.2|\.spare)?|REPLICA|\d{20}\.(log|idx|compact|[0-9a-f]{16}\.checkpoint)")
     return {path.name: path.read_bytes() for path in directory.iterdir() if part.fullmatch(path.name)}
 
 

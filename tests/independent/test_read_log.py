@@ -219,8 +219,8 @@ class IndependentReader(unittest.TestCase):
             self.assertGreaterEqual(len(lines), durable)
             self.assertEqual(lines, intact[: len(lines)])
 
-        self.check_damaged(files, "MANIFEST", range(len(files["MANIFEST"])), check)
-        self.check_damaged(files, "MANIFEST.spare", range(0, len(files["MANIFEST.spare"]), 16), check)
+        for name in ("MANIFEST", "MANIFEST.2"):
+            self.check_damaged(files, name, range(0, len(files[name]), 16), check)
         segment = "00000000000000000000.log"
         used = len(files[segment].rstrip(b"\0"))
         self.check_damaged(files, segment, range(used + 16), check)

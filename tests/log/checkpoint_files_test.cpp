@@ -3,6 +3,7 @@
 
 #include "support/checkpoints.hpp"
 #include "support/log_files.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -86,7 +87,7 @@ TEST_CASE("checkpoint: salvage sets a damaged one aside and keeps the records", 
 
 TEST_CASE("checkpoint: salvage finds it without a manifest", "[checkpoint]") {
   CheckpointedFiles one;
-  one.files.erase("MANIFEST");
+  lose_manifest(one.files);
   const bool has_segments = GENERATE(true, false);
   if (!has_segments)
     std::erase_if(one.files, [&](const auto& file) { return file.first != one.name; });

@@ -12,6 +12,7 @@
 #include "support/child.hpp"
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
@@ -94,7 +95,10 @@ TEST_CASE("external changes: a writer whose files are gone stops acknowledging",
     fs::copy_file(path / segment, directory.path() / "copy");
     fs::rename(directory.path() / "copy", path / segment);
   }
-  SECTION("the manifest is deleted") { fs::remove(path / (named = "MANIFEST")); }
+  SECTION("the manifest is deleted") {
+    named = "MANIFEST";
+    lose_manifest(path);
+  }
   SECTION("the directory is deleted") { fs::remove_all(path); }
   wait_for_file_check();
   CHECK(fails_with(append_text(log, "after"), Errc::failed, {named, "was deleted or replaced"}));

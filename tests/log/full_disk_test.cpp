@@ -203,7 +203,7 @@ TEST_CASE("full disk: the manifest of a sparse copy gets its blocks when it open
   Log log = open_log(disk);
   fill_segments(log, 3);
   REQUIRE(log.close());
-  write_file(*disk, "MANIFEST.spare", std::vector<std::byte>(8192));  // all of it can be a hole
+  write_file(*disk, "MANIFEST.2", std::vector<std::byte>(4096));  // all of it can be a hole
   disk->make_sparse();
   log = open_log(disk);
   disk->overdraw(64u << 20);

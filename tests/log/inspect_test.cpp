@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/log.hpp"
@@ -105,7 +106,7 @@ TEST_CASE("inspect: verifying finds any flipped bit that matters", "[inspect]") 
   Random numbers(12);
   for (const auto& [name, content] : files) {
     const bool segment = detail::parse_segment_name(name).has_value();
-    if (!segment && name != "MANIFEST") continue;
+    if (!segment && !name.starts_with("MANIFEST")) continue;
     // Not those of the padding between frames, nor of the place of the next one.
     std::vector<std::pair<std::uint64_t, std::uint64_t>> matters{{0, content.size()}};
     if (segment) {
@@ -125,7 +126,7 @@ TEST_CASE("inspect: verifying finds any flipped bit that matters", "[inspect]") 
       const auto report = verify(*storage);
       CAPTURE(name, bit);
       if (report)
-        CHECK(!report->intact());
+        CHECK((segment ? !report->intact() : report->intact() && report->repairable.size() == 1));
       else
         CHECK(report.error() == Errc::unsupported_format);
     }
@@ -297,7 +298,7 @@ TEST_CASE("inspect: dumping tells of frames that lost their header, and of missi
   REQUIRE(dump(*memory_with(files), [&](const FrameInfo&) { return ++visits < healthy - 1; }));
   CHECK(visits == healthy - 1);
 
-  files.erase("MANIFEST");
+  lose_manifest(files);
   frames = dump_all(*memory_with(files));
   CHECK(std::any_of(frames.begin(), frames.end(), [](const FrameInfo& frame) {
     return frame.file == "MANIFEST" && frame.state == FrameInfo::State::damaged;

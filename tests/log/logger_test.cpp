@@ -21,6 +21,7 @@
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
 #include "support/lone_replicator.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/paths.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -255,7 +256,7 @@ TEST_CASE("logger: hears of a torn tail, and of records that are lost", "[log][l
     REQUIRE(log.close());
     fill_segments(log = world.open(), 2);
     REQUIRE(log.close());
-    REQUIRE(world.storage->remove("MANIFEST"));
+    lose_manifest(*world.storage);
     world.logger->clear();
     CHECK(!Log::open(world.storage, world.options));
     const Heard refused = world.logger->only("open_failed");

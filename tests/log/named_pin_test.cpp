@@ -7,6 +7,7 @@
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/paths.hpp"
 #include "support/storage_files.hpp"
 #include "support/temp_dir.hpp"
@@ -167,7 +168,7 @@ TEST_CASE("named pins: survive backup, restore and salvage", "[log][pin]") {
   REQUIRE(restore(*backup, *restored));
   CHECK(listed(open_log(restored)) == "outbox=20 ");
 
-  REQUIRE(storage->remove("MANIFEST"));
+  lose_manifest(*storage);
   REQUIRE(salvage(*storage));
   CHECK(listed(open_log(storage)) == "outbox=25 ");
 

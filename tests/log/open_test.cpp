@@ -8,6 +8,7 @@
 
 #include "support/child.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "support/threads.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -155,7 +156,7 @@ TEST_CASE("open: damage is told with the log's directory, once", "[log][open]") 
   CHECK(told(reader.status()));
   CHECK(told(restore(path, directory.path() / "restored")));
 
-  fs::remove(path / "MANIFEST");
+  lose_manifest(path);
   CHECK(told(Log::open(path, small_log())));
   CHECK(told(Log::open(path, read_only())));
   CHECK(told(snapshot(path, directory.path() / "copy")));

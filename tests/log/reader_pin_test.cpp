@@ -149,7 +149,7 @@ TEST_CASE("reader pins: a pin that retention has missed is refused", "[log][pin]
   storage->asked = false;
   std::future<Result<NamedPin>> pinned;
   log.storage->on_call([&](StorageOp op, std::string_view name) {
-    if (op != StorageOp::write || name != "MANIFEST.spare" || pinned.valid()) return;
+    if (op != StorageOp::write || !name.starts_with("MANIFEST") || pinned.valid()) return;
     pinned = std::async(std::launch::async, [&] { return reader.pin("a/b", {0}); });
     CHECK(comes_true([&] { return storage->asked.load(); }));
   });

@@ -5,15 +5,15 @@
 
 #include "support/compacted_replica.hpp"
 #include "support/log_files.hpp"
-#include "support/plain_manifest.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 
 namespace varve {
 namespace {
 
 using namespace test;
 
-std::uint8_t manifest_version_of(StorageBackend& storage) {
-  return static_cast<std::uint8_t>(with_plain_manifest(copy_files(storage)).at("MANIFEST").at(8));
+bool lists_prefix(StorageBackend& storage) {
+  return detail::load_manifest(storage).value()->has_prefix();
 }
 
 Result<void> verify_whole_prefix(const ReplicaLog& log) {
@@ -61,7 +61,7 @@ TEST_CASE("replica compaction: only released entries are compacted", "[replica][
   replica.fill(keyed, 100);
   CHECK(replica.log->compact().value().records_removed == 0);
   CHECK(!replica.entries().is_compacted());
-  CHECK(manifest_version_of(*replica.storage) == 1);
+  CHECK(!lists_prefix(*replica.storage));
 
   replica.entries().release(needed);
   CHECK(replica.log->compact().value().records_removed > 0);
@@ -69,7 +69,7 @@ TEST_CASE("replica compaction: only released entries are compacted", "[replica][
   CHECK(start.index > 0);
   CHECK(start.index <= needed.index);
   CHECK(replica.entries().is_compacted());
-  CHECK(manifest_version_of(*replica.storage) == 2);
+  CHECK(lists_prefix(*replica.storage));
   CHECK(fails_with(replica.entries().read({start.index - 1, {}}, 1), Errc::offset_out_of_range));
   CHECK(entries_of(replica.entries()).size() == replica.entries().end().index - start.index);
   CHECK(keyed.difference_to(*replica.log, delete_retention_ms, false).empty());
@@ -104,11 +104,11 @@ TEST_CASE("replica compaction: the replicator must opt in", "[replica][compact]"
   CHECK(fails_with(fresh.set_compaction(Compaction{}), Errc::invalid_argument, {"compaction"}));
 }
 
-TEST_CASE("replica compaction: a snapshot is an ordinary log of version 1", "[replica][compact]") {
+TEST_CASE("replica compaction: a snapshot is an ordinary log", "[replica][compact]") {
   const LaggingPair pair;
   const auto copy = make_memory_storage();
   REQUIRE(pair.source.log->snapshot(*copy));
-  CHECK(manifest_version_of(*copy) == 1);
+  CHECK(!lists_prefix(*copy));
   CHECK(pair.difference(open_log(copy)).empty());
 }
 

@@ -51,7 +51,7 @@ TEST_CASE("replica: letting go of entries waits for no disk that retention write
   std::future<void> released;
   bool at_once = false;
   storage->on_call([&](StorageOp op, std::string_view name) {
-    if (op != StorageOp::sync || name != "MANIFEST.spare" || released.valid()) return;
+    if (op != StorageOp::sync || !name.starts_with("MANIFEST") || released.valid()) return;
     released = std::async(std::launch::async, [&] { replica.log().release({40, {40}}); });
     at_once = released.wait_for(std::chrono::seconds(5)) == std::future_status::ready;
   });

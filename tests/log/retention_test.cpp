@@ -248,7 +248,7 @@ TEST_CASE("pin: a forked child can let go of one whatever the log was about", "[
   std::optional<Pin> pin = log.pin(log.end_offset()).value();
   int status = -1;
   faulty->on_call([&](StorageOp op, std::string_view name) {
-    if (op != StorageOp::sync || name != "MANIFEST.spare" || status != -1) return;
+    if (op != StorageOp::sync || !name.starts_with("MANIFEST") || status != -1) return;
     Child child([&](const PipeEnd&, const PipeEnd&) {
       ::alarm(60);
       pin->move_to({1'000'000});
@@ -402,7 +402,7 @@ TEST_CASE("retention: a failure of the disk is told and leaves the log whole", "
   }
   // An index that is not written, or a file that is not removed, is made good later; but not what
   // is decided: which segments are sealed, then which are forgotten.
-  for (const std::uint64_t decision : {0u, 2u}) {  // each is written to both slots
+  for (const std::uint64_t decision : {0u, 2u}) {  // each is written to both copies
     Overfull ill(Clocked{});
     ill.faulty->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .after = decision});
     CHECK(fails_with(ill.log->tick(), std::make_error_code(std::errc::io_error), {"MANIFEST"}));

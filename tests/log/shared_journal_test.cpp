@@ -8,6 +8,7 @@
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -131,7 +132,7 @@ TEST_CASE("journal: it keeps a lease until the manifest without it is durable", 
   // Kills the process while it closes the log, before the sync of its last manifest.
   std::map<std::string, Disk> killed;
   machine.disk("a")->on_call([&](StorageOp op, std::string_view file) {
-    if (op != StorageOp::sync || file != "MANIFEST") return;
+    if (op != StorageOp::sync || !file.starts_with("MANIFEST") || !killed.empty()) return;
     for (const auto& [name, disk] : machine.disks)
       killed[name] = disk->copy_after_kill(make_memory_storage()).value();
   });
@@ -238,7 +239,7 @@ TEST_CASE("journal: it drops the records of a log that no longer needs them", "[
       REQUIRE(machine.journal->release(*machine.disk("a")));
   }
   SECTION("released with a damaged manifest") {
-    for (const char* name : {"MANIFEST", "MANIFEST.spare"})
+    for (const char* name : {"MANIFEST", "MANIFEST.2"})
       write_file(machine.path("a") / name, "damaged");
     CHECK(machine.journal->release(*machine.disk("a")).error() == Errc::corrupt);
   }
@@ -533,7 +534,7 @@ TEST_CASE("journal: salvage finds it without a manifest, but not for another log
     for (int i = 0; i < 4; ++i) REQUIRE(append_text(other, "another log", {}));
     expected = {"another log"};
   }
-  fs::remove(machine.path("a") / "MANIFEST");
+  lose_manifest(machine.path("a"));
   REQUIRE(salvage(machine.path("a")));
   CHECK(journaled(Log::open(machine.path("a")).value()) == expected);
 }

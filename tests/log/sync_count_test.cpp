@@ -34,7 +34,7 @@ TEST_CASE("sync count: creating, reopening and trimming take few syncs", "[log][
     REQUIRE(append_text(log, "x", {Ack::disk}));
     REQUIRE(log.close());
   };
-  CHECK(syncs_of(*storage, append_one) <= 9);  // a directory's parent takes one more
+  CHECK(syncs_of(*storage, append_one) <= 10);  // a directory's parent takes one more
   CHECK(syncs_of(*storage, append_one) <= 5);
   Log log = open_log(storage);
   REQUIRE(append_text(log, "x", {Ack::disk}));

@@ -1,5 +1,6 @@
 // Log::truncate_suffix leaves the whole frames of a large segment in their file.
 #include "support/comes_true.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/reusing_log.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -117,7 +118,7 @@ TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log]
     REQUIRE(large.log.truncate_suffix(large.log.segments().back().offsets.begin));
   }
   Files files = copy_files(*large.storage);
-  files.erase("MANIFEST");
+  lose_manifest(files);
   const auto damaged = memory_with(files);
   REQUIRE(salvage(*damaged));
   CHECK(read_values(open_log(damaged, {}), {}) == read_values(large.log, {}));
@@ -126,7 +127,7 @@ TEST_CASE("truncate_suffix: salvage without a manifest restores nothing", "[log]
 // What salvage finds in a copy of the files that lacks the manifest.
 std::vector<std::string> salvaged_values(StorageBackend& storage) {
   Files files = copy_files(storage);
-  files.erase("MANIFEST");
+  lose_manifest(files);
   const auto damaged = memory_with(files);
   REQUIRE(salvage(*damaged));
   return read_values(open_log(damaged, {}), {});

@@ -7,6 +7,7 @@
 
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/run_codec.hpp"
 #include "support/storage_files.hpp"
 #include "support/temp_dir.hpp"
@@ -78,7 +79,7 @@ TEST_CASE("truncate_suffix: keeps exactly the records below the new end", "[log]
     REQUIRE(log.close());
     CHECK(verify(*storage).value().intact());
     CHECK(open_log(storage, options).recovery().unknown_files.empty());
-    REQUIRE(storage->remove("MANIFEST"));
+    lose_manifest(*storage);
     CHECK(salvage(*storage).value().lost.size() == 1);
     CHECK(read_values(open_log(storage, options), {2}) == expected);
   }

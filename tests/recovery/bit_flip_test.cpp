@@ -105,11 +105,15 @@ void check_closed(const LogPlan& plan, bool writing) {
   const Options options = writing ? small_options(9) : read_only();
   std::uint64_t refused = 0;
   for (const auto& [name, content] : files) {
+    if (name == "MANIFEST.2") continue;
+    // One copy of the manifest would be repaired, so both are flipped.
     Flipper flipper(*storage, name, content);
+    Flipper twin(*storage, name == "MANIFEST" ? "MANIFEST.2" : name, content);
     const bool derived = name.ends_with(".idx");
     for (const std::uint64_t bit : bits_of(content)) {
       if (!writing && bit % 8 != bit / 8 % 8) continue;  // reads what was read when writing, too
       flipper.flip(bit);
+      twin.flip(bit);
       const auto log = Log::open(storage, options);
       const char* wrong = nullptr;
       if (log) {
@@ -122,6 +126,7 @@ void check_closed(const LogPlan& plan, bool writing) {
         if (!names_a_file(error.message())) wrong = "an error that names no file";
       }
       flipper.restore(bit);
+      twin.restore(bit);
       if (wrong != nullptr) {
         CAPTURE(name, bit / 8, bit % 8, writing, (log ? std::string() : log.error().message()));
         FAIL(wrong);

@@ -76,7 +76,6 @@ TEST_CASE("durable end: a manifest that may not be durable ends the log", "[reco
   fill_segments(log, 4);
   REQUIRE(log.sync());
   REQUIRE(log.tick());
-  // The first commit after opening syncs a slot that nothing points to yet.
   if (GENERATE(false, true)) {
     REQUIRE(log.close());
     log = open_log(storage);
@@ -95,7 +94,7 @@ TEST_CASE("durable end: a reader syncs the manifest of a killed writer", "[recov
   REQUIRE(append_text(log, "x", {Ack::disk}));
   std::shared_ptr<FaultyStorage> killed;
   storage->on_call([&](StorageOp op, std::string_view name) {
-    if (op == StorageOp::sync && name == "MANIFEST.spare")
+    if (op == StorageOp::sync && name.starts_with("MANIFEST"))
       killed = storage->copy_after_kill(make_memory_storage()).value();
   });
   REQUIRE(log.skip_to({100}));

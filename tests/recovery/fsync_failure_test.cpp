@@ -201,7 +201,7 @@ TEST_CASE("sync failure: where a log begins once it was opened again, it begins 
   fill_segments(log, 3);
   REQUIRE(log.close());
   log = open_log(rig.storage, rig.options());
-  rig.storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST", .after = 1});  // the pointer
+  rig.storage->inject({.ops = {StorageOp::sync}, .name = "MANIFEST"});
   REQUIRE(!log.truncate_prefix({2}));
   REQUIRE(!log.close());
   log = open_log(rig.storage, rig.options());

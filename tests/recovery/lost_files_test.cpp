@@ -12,6 +12,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/small_log.hpp"
 #include "support/temp_dir.hpp"
@@ -91,8 +92,10 @@ TEST_CASE("lost files: a missing one is refused by name and never made anew",
     CAPTURE(name, closed);
     Files left = files;
     left.erase(name);
-    if (name == "MANIFEST" || (name == "MANIFEST.spare" && !closed)) {
-      check_refused(left, name);
+    if (name.starts_with("MANIFEST")) {
+      check_exact(left, 500);
+      lose_manifest(left);
+      check_refused(left, "MANIFEST");
       CHECK(open_and_read(left, false).refused);
     } else if (name.ends_with(".log") && name != "spare.log") {
       check_refused(left, name);
@@ -135,7 +138,7 @@ TEST_CASE("lost files: a closed log misses whatever was cut off a file", "[recov
       Files cut = files;
       cut.at(name).resize(size);
       CAPTURE(name, size, used);
-      if (name.ends_with(".idx") || name == "MANIFEST.spare")
+      if (name.ends_with(".idx") || name.starts_with("MANIFEST"))
         check_exact(cut, 500);
       else if (size < used - (segment ? detail::frame_header_bytes : 0))
         check_refused(cut, name);
@@ -337,7 +340,8 @@ TEST_CASE("lost files: an older manifest loses no records without a word",
   std::uint64_t exact = 0;
   for (std::size_t i = 0; i < manifests.size(); ++i) {
     Files files = closed;
-    files.at("MANIFEST") = manifests[i];
+    lose_manifest(files);
+    files["MANIFEST"] = manifests[i];
     for (const bool writing : {false, true}) {
       const Outcome outcome = open_and_read(files, writing);
       CAPTURE(i, writing, outcome.error, outcome.read.end);

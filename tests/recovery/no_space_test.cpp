@@ -243,7 +243,7 @@ TEST_CASE("no space: what a killed log had reserved makes room for the manifest 
   // As an earlier release left it, with no room for another manifest.
   const Files files = with_plain_manifest(copy_files(*storage));
   write_file(*storage, "MANIFEST", files.at("MANIFEST"));
-  REQUIRE(storage->remove("MANIFEST.spare"));
+  REQUIRE(storage->remove("MANIFEST.2"));
   storage->inject({.ops = {StorageOp::allocate},
                    .name = "MANIFEST",
                    .times = 2,

@@ -8,6 +8,7 @@
 
 #include "support/child.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "support/workload.hpp"
 #include "varve/detail/store/format.hpp"
@@ -396,7 +397,7 @@ TEST_CASE("processes: a reader is told when its log is gone or another's", "[pro
   Reader reader = log.reader({10});
   REQUIRE(!reader.wait(1ms).value());
 
-  std::filesystem::remove(path / "MANIFEST");
+  lose_manifest(path);
   CHECK(fails_with(reader.wait(20s), Errc::corrupt, {"MANIFEST"}));
   const auto other = directory.path() / "other";
   open_log(other, writer_options());

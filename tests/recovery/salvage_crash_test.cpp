@@ -60,7 +60,7 @@ TEST_CASE("salvage: without a manifest it does not bring back what recovery drop
       records = records_of(log);
       REQUIRE(log.close());
     }
-    REQUIRE(storage->flip_bit("MANIFEST", 8 * 60));
+    for (const char* name : {"MANIFEST", "MANIFEST.2"}) REQUIRE(storage->flip_bit(name, 8 * 60));
     REQUIRE(salvage(*storage));
     CHECK(records_of(open_log(storage)) == records);
   }

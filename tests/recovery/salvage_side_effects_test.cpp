@@ -8,6 +8,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
@@ -100,7 +101,8 @@ TEST_CASE("salvage: a manifest of before a compaction costs no record", "[recove
   const std::size_t before = read_values(log, {0}).size();
   REQUIRE(log.close());
   Files files = copy_files(*storage);
-  files.at("MANIFEST") = manifest;
+  lose_manifest(files);
+  files["MANIFEST"] = manifest;
   const auto mixed = memory_with(files);
   const auto report = salvage(*mixed);
   REQUIRE(report);
@@ -165,7 +167,7 @@ TEST_CASE("salvage: takes no time back", "[recovery][salvage]") {
     fill_segments(log, 3);
     REQUIRE(log.close());
   }
-  REQUIRE(storage->remove("MANIFEST"));
+  lose_manifest(*storage);
   REQUIRE(salvage(*storage));
   clock->set(late_ms / 2);
   Log log = open_log(storage, options);

@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
@@ -146,7 +147,7 @@ std::vector<Patient> patients() {
            {{range_of(files, 0).begin, range_of(files, 1).end}}, false,
            [](Files& f, const auto& names) { std::swap(f.at(names[0]), f.at(names[1])); });
     change("a missing manifest" + of, files, {}, true,
-           [](Files& f, const auto&) { f.erase("MANIFEST"); });
+           [](Files& f, const auto&) { lose_manifest(f); });
     change("a damaged manifest" + of, files, {}, true, [](Files& f, const auto&) {
       f = with_plain_manifest(f);
       flip_bit(f.at("MANIFEST"), 999);
@@ -227,7 +228,10 @@ std::vector<Patient> patients() {
       append_plan(log, {.durable = intact_end, .per_flush = 10});
       if (closed) REQUIRE(log.close());
       change("an older manifest, " + std::to_string(more) + " records ago", copy_files(*storage),
-             {}, true, [&](Files& f, const auto&) { f.at("MANIFEST") = manifest; });
+             {}, true, [&](Files& f, const auto&) {
+               lose_manifest(f);
+               f["MANIFEST"] = manifest;
+             });
     }
   }
   return all;
@@ -399,16 +403,17 @@ TEST_CASE("salvage: a log that ends before its start is refused, and goes on aft
   check_goes_on(storage, 20);
 }
 
-TEST_CASE("salvage: it keeps a copy of the manifest's damaged slots", "[recovery][salvage]") {
+TEST_CASE("salvage: it keeps a copy of the damaged manifest", "[recovery][salvage]") {
   const auto written = make_memory_storage();
   Log log = open_log(written, small_options());
   REQUIRE(append_text(log, "record"));
   Files files = copy_files(*written);
-  std::ranges::fill(files.at("MANIFEST.spare"), std::byte{'x'});
+  for (const char* name : {"MANIFEST", "MANIFEST.2"})
+    std::ranges::fill(files.at(name), std::byte{'x'});
   const auto report = salvage(*memory_with(files));
   REQUIRE(report);
   CHECK(std::ranges::any_of(report->copies, [](const std::string& name) {
-    return name.starts_with("MANIFEST.spare.salvaged-");
+    return name.starts_with("MANIFEST.2.salvaged-");
   }));
 }
 
@@ -422,6 +427,7 @@ TEST_CASE("salvage: a file that lost its version, too, is damaged, not of anothe
       CAPTURE(name, instead);
       Files files = healthy;
       std::fill_n(files.at(name).begin() + 8, 8, instead);
+      files.at("MANIFEST.2") = files.at("MANIFEST");
       const auto storage = memory_with(files);
       if (name != names.front() && name != names[1])  // those are sealed
         CHECK(fails_with(Log::open(storage, small_options(2)), Errc::corrupt, {name}));
@@ -439,7 +445,7 @@ TEST_CASE("salvage: a file that lost its version, too, is damaged, not of anothe
 TEST_CASE("salvage: what it has to leave a gap for is lost, though nothing proves it was durable",
           "[recovery][salvage]") {
   Files files = closed_log();
-  files.erase("MANIFEST");
+  lose_manifest(files);
   auto& segment = files.at(segment_names(files).back());
   const FoundFrame last = record_frames_of(segment).back();
   segment.resize(static_cast<std::size_t>(last.position.value) + detail::frame_header_bytes + 8);
@@ -453,7 +459,7 @@ TEST_CASE("salvage: what it has to leave a gap for is lost, though nothing prove
 TEST_CASE("salvage: frames that go back do not make it start over", "[recovery][salvage]") {
   // A file that was given another name, so that its first frames come before its own beginning.
   Files files = closed_log();
-  files.erase("MANIFEST");
+  lose_manifest(files);
   const std::string name = segment_names(files).back();
   const std::uint64_t base = detail::parse_segment_name(name)->value;
   auto node = files.extract(name);

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "support/log_tools.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/storage_files.hpp"
 #include "varve/salvage.hpp"
 
@@ -26,7 +27,7 @@ TEST_CASE("salvage: bytes that it cannot account for are reported and kept", "[r
   REQUIRE(log.close());
 
   Files files = copy_files(*original);
-  files.erase("MANIFEST");
+  lose_manifest(files);
   auto& damaged = files.at(last.file);
   const auto from = static_cast<std::ptrdiff_t>(first_frame ? 4096 : second_frame);
   std::fill_n(damaged.begin() + from, 1024, std::byte{'y'});

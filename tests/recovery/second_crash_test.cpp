@@ -13,6 +13,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replicator.hpp"
+#include "support/lost_manifest.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/storage_files.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -278,7 +279,7 @@ TEST_CASE("second crash: a replica without its manifest is no new one", "[recove
     Log log = open_log(storage, options);
     REQUIRE(replicator->log().save(bytes("voted")));
   }
-  REQUIRE(storage->remove("MANIFEST"));
+  lose_manifest(*storage);
   const Files files = copy_files(*storage);
   CHECK(fails_with(Log::open(storage, options), Errc::corrupt, {"MANIFEST"}));
   CHECK(copy_files(*storage) == files);

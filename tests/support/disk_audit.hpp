@@ -31,7 +31,7 @@ enum class FileRole : std::uint8_t {
 
 inline FileRole role_of(std::string_view name) {
   for (const char* small :
-       {"LOCK", "MANIFEST", "MANIFEST.spare", "PINS", "VALUES", "READERS", "REPLICA", ".stamp"})
+       {"LOCK", "MANIFEST", "MANIFEST.2", "PINS", "VALUES", "READERS", "REPLICA", ".stamp"})
     if (name == small) return FileRole::small;
   if (name == "spare.log" || name == "CHECKPOINT.spare") return FileRole::reserve;
   // An unfinished pin may be another process's, so it stays until its name is created again.
@@ -145,7 +145,7 @@ class RemovedRecords {
   // Salvage does not bring them back into a log that has lost its manifest. Changes `storage`.
   std::string audit_salvage(const std::shared_ptr<StorageBackend>& storage, Options options) const {
     if (empty()) return {};
-    for (const char* name : {"MANIFEST", "MANIFEST.spare"})
+    for (const char* name : {"MANIFEST", "MANIFEST.2"})
       write_file(*storage, name, bytes("damaged"));
     if (const auto done = salvage(*storage); !done) return "salvage: " + done.error().message();
     options.access = Access::read_only;

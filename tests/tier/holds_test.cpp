@@ -198,7 +198,8 @@ TEST_CASE("holds: a quarantined copy is listed", "[tier]") {
   site.write("before", 5);
   site.await_end(3, 5);
   site.nodes.stop(3);
-  std::ofstream(site.folder(3) / "MANIFEST") << "damaged";
+  for (const char* name : {"MANIFEST", "MANIFEST.2"})
+    std::ofstream(site.folder(3) / name) << "damaged";
   site.start();
   const std::string folder = site.await_kept_copy(3).filename();
   const auto report = stream::wait_for<stream::DiskReport>(

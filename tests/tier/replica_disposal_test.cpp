@@ -179,7 +179,8 @@ TEST_CASE("replica disposal: in an outage it is set aside", "[tier]") {
 
 TEST_CASE("replica disposal: one that cannot be opened is kept", "[tier]") {
   DisposalSite site(false);
-  std::ofstream(site.folder(3) / "MANIFEST") << "damaged";
+  for (const char* name : {"MANIFEST", "MANIFEST.2"})
+    std::ofstream(site.folder(3) / name) << "damaged";
   site.start();
   CHECK(std::filesystem::exists(site.await_kept_copy(3) / "00000000000000000000.log"));
   site.move_to({3, 1, 2});

@@ -81,6 +81,8 @@ Result<VerifyReport> verify_log(StorageBackend& storage, const Progress& progres
   VARVE_TRY_ASSIGN(const auto values_damage, check_values(storage, found.manifest.log));
   if (values_damage) report.damage.push_back(*values_damage);
   VARVE_TRY(verify_listed_checkpoint(storage, found.manifest, progress, report));
+  if (const auto files = read_manifest_files(storage); files && files->damaged_copy())
+    report.repairable.push_back(*files->damaged_copy());
   report.torn = std::move(found.torn);
   report.unknown_files = std::move(found.inventory.unknown);
   report.offsets.begin = {found.manifest.start_offset};

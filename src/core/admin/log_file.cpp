@@ -1,6 +1,7 @@
 #include "varve/detail/base/log_file.hpp"
 
 #include <algorithm>
+#include <vector>
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
@@ -10,9 +11,24 @@ namespace varve::inline v0::detail {
 
 bool is_log_file(std::string_view name) { return is_varve_name(name); }
 
+bool may_hold_log(const StorageBackend& storage) { return has_manifest(storage); }
+
 bool may_need_journal(StorageBackend& storage) {
   const auto manifest = load_manifest(storage);
   return !manifest.has_value() || (*manifest && (*manifest)->journal.lease != 0);
+}
+
+// Such a snapshot has no use for the fields that later versions have added.
+Result<void> pack_manifest(StorageBackend& part) {
+  VARVE_TRY_ASSIGN(auto manifest, load_manifest(part));
+  if (!manifest || manifest->checkpoint || manifest->replicated || manifest->journal.lease != 0)
+    return Error(Errc::invalid_argument, part.describe() + " is no snapshot of a range of offsets");
+  manifest->has_pins = false;
+  std::vector<std::byte> file = encode_manifest(*manifest);
+  file.erase(file.begin() + manifest_fixed_bytes, file.begin() + manifest_path_at);
+  store_le(file.data() + 8, format_version);
+  return write_new_file(part, manifest_name,
+                        padded_manifest(file, manifest->generation, file.size()));
 }
 
 // A replica cannot be opened for writing outside its group, so this edits the manifest itself.

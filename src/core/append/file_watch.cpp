@@ -67,12 +67,7 @@ Result<void> FileWatch::find_deleted(const SegmentFile* active) const {
   const StorageBackend& storage = *core_.storage;
   if (active != nullptr && !active->file->is_named(active->name))
     return deleted_while_open(storage, active->name);
-  if (is_absent(storage, manifest_name)) return deleted_while_open(storage, manifest_name);
-  if (is_absent(storage, manifest_spare_name)) {
-    const auto manifest = load_manifest(*core_.storage);
-    if (!manifest.has_value() && manifest.error() == Errc::corrupt)
-      return deleted_while_open(storage, manifest_spare_name);
-  }
+  if (!has_manifest(storage)) return deleted_while_open(storage, manifest_name);
   if (core_.replicated && is_absent(storage, replica_name))
     return deleted_while_open(storage, replica_name);
   // Last, so that no LOCK is created in a directory that is being removed.

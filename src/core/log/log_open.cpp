@@ -112,6 +112,14 @@ Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
   return recovered;
 }
 
+// Gives the manifest two equal copies, unless recovery has. The log must open on a full disk too.
+Result<void> equalize_copies(VersionSet& versions, const ManifestState& found) {
+  const auto facts = versions.core.current.facts();
+  if (found.unequal_generation != facts->generation) return {};
+  const auto committed = versions.commit(FactsEdit{.clean = facts->clean});
+  return committed || committed.error() == Errc::no_space ? Result<void>() : committed;
+}
+
 // For a log that has work on a timer, which no call would do in its place.
 Result<void> start_threads(Tasks& tasks) {
   for (const Work work : {Work::prepare, Work::maintain, Work::free_space})
@@ -200,13 +208,14 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                                     const std::shared_ptr<detail::OpenJournal>& journal) {
   // A waiting reader may set its pin as soon as the manifest exists.
-  if (options.reader_pins && !storage->stat(detail::manifest_name))
+  if (options.reader_pins && !detail::has_manifest(*storage))
     VARVE_TRY(detail::create_readers_file(*storage));
-  VARVE_TRY(detail::settle_manifest(*storage));
+  VARVE_TRY_ASSIGN(const detail::ManifestState found, detail::settle_manifest(*storage));
   VARVE_TRY_ASSIGN(detail::Recovered recovered,
                    journal ? journal->recover(*storage, *lock, options)
                            : detail::recover_alone(*storage, *lock, options));
   report = std::move(recovered.report);
+  if (found.damaged_copy) report.repairable.push_back(*found.damaged_copy);
   core = detail::new_shared<detail::LogCore>(std::move(storage), recovered.manifest.log,
                                              std::move(options));
   core->tasks.keep_alive(in_use);
@@ -228,6 +237,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.cipher) VARVE_TRY(detail::LogAccess{*this}.attach(*core->options.cipher));
 
   versions.emplace(*core, recovered.has_durable_names);
+  VARVE_TRY(detail::equalize_copies(*versions, found));
   const bool was_encrypted = recovered.manifest.encrypted;
   const bool encrypts = detail::encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)

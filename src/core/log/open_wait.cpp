@@ -7,7 +7,7 @@
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/store/filename.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -33,8 +33,7 @@ void OpenWait::await_creation(const Locate& locate) {
   for (const auto since = Clock::now(); awaits_creation_ && !is_over();
        pause(std::chrono::milliseconds(1), since)) {
     const auto storage = locate();
-    const auto manifest = storage ? (*storage)->stat(manifest_name) : storage.error();
-    if (manifest || !is_missing(manifest.error())) return;
+    if (storage ? has_manifest(**storage) : !is_missing(storage.error())) return;
   }
 }
 

@@ -523,6 +523,10 @@ Result<bool> Follower::reload() {
   reloaded_ = now;
   // Before the manifest is read: a writer deletes a segment only after the manifest has dropped it.
   const bool file_gone = file_ && !file_->file->is_named(file_->name);
+  // A manifest grows with the log, and most looks find no change.
+  if (!file_gone && !replaced_ && !core_.storage->was_replaced() &&
+      has_generation(*core_.storage, core_.log, generation_))
+    return false;
   VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core_.storage));
   if (!manifest || manifest->log != core_.log)
     return damage_error(

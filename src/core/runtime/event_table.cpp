@@ -19,6 +19,7 @@ constexpr EventInfo all_events[] = {
     info(all::recovered),
     info(all::torn_tail),
     info(all::records_lost),
+    info(all::manifest_repaired),
     info(all::unknown_file),
     info(all::synced),
     info(all::segment_rolled),

@@ -25,7 +25,7 @@ Result<std::set<std::string>> names_in(const std::filesystem::path& directory) {
 
 DirectoryKind directory_kind(const std::filesystem::path& directory) {
   const auto has = [&](const char* name) { return path_exists(directory / name); };
-  if (directory.empty() || has("MANIFEST")) return DirectoryKind::other;
+  if (directory.empty() || has("MANIFEST") || has("MANIFEST.2")) return DirectoryKind::other;
   if (has("_node") || has("_cluster")) return DirectoryKind::node;
   if (has(metadata_table)) return DirectoryKind::broker;
   if (has(incomplete_marker)) return DirectoryKind::incomplete;

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/volume.hpp"
@@ -59,8 +60,7 @@ class AnchoredVolume final : public Volume {
   static bool is_missing(Volume& volume, std::string_view anchor) {
     const auto storage = volume.open(anchor, false);
     if (!storage) return detail::is_missing(storage.error());
-    const auto manifest = (*storage)->stat("MANIFEST");
-    return !manifest && detail::is_missing(manifest.error());
+    return !detail::may_hold_log(**storage);
   }
 
   Result<void> require_anchor() const {

@@ -186,7 +186,7 @@ class MemoryVolume final : public Volume {
 
 Result<std::shared_ptr<Volume>> open_file_volume(const std::filesystem::path& directory) {
   VARVE_TRY_ASSIGN(auto root, open_file_storage(directory, true));
-  if (root->stat("MANIFEST")) {
+  if (root->stat("MANIFEST") || root->stat("MANIFEST.2")) {
     return Error(varve::Errc::invalid_argument,
                  root->describe() + " holds a single log; a broker needs a directory of its own");
   }

@@ -34,7 +34,7 @@ Result<bool> is_given_up(Volume& volume, const std::string& folder) {
   if (!storage) return has_producer_snapshot(volume, folder).transform(std::logical_not());
   VARVE_TRY_ASSIGN(const auto files, (*storage)->list());
   return std::ranges::none_of(files, [](const FileEntry& file) {
-    return file.name == "MANIFEST" || file.name.ends_with(".log");
+    return file.name == "MANIFEST" || file.name == "MANIFEST.2" || file.name.ends_with(".log");
   });
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/memory_storage.hpp"
 
@@ -54,6 +55,7 @@ Result<PackedSegment> pack_segment(const Log& log, const SegmentInfo& segment, O
     return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
                  segment.file + " was replaced by compaction; push again");
   }
+  VARVE_TRY(detail::pack_manifest(*copy));
   VARVE_TRY_ASSIGN(const Timestamp last_append, check_frames(*copy));
   ObjectHeader header{report.offsets, segment.newest, last_append, {}, std::move(attachment)};
 

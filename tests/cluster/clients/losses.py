@@ -73,7 +73,7 @@ class Losses:
                 content = bytearray((folder / "MANIFEST").read_bytes())
                 content[self.chance.randrange(16, 64)] ^= 4
                 (folder / "MANIFEST").write_bytes(content)
-                (folder / "MANIFEST.spare").unlink(missing_ok=True)  # its copies would stand in
+                (folder / "MANIFEST.2").unlink()  # it would stand in
 
         self.lose(node, flip_bits)
 

@@ -47,8 +47,9 @@ TEST_CASE("filename: other names are not parsed", "[filename]") {
 
 TEST_CASE("filename: varve knows its own names and no others", "[filename]") {
   for (const std::string name :
-       {"MANIFEST", "MANIFEST.new", "LOCK", "spare.log", "00000000000000000001.log",
-        "00000000000000000001.idx", "00000000000000000001.idx.new", "00000000000000000001.log.new",
+       {"MANIFEST", "MANIFEST.new", "MANIFEST.2", "MANIFEST.2.new", "MANIFEST.spare", "LOCK",
+        "spare.log", "00000000000000000001.log", "00000000000000000001.idx",
+        "00000000000000000001.idx.new", "00000000000000000001.log.new",
         "00000000000000000001.log.salvaged-1", "MANIFEST.salvaged-2"}) {
     CAPTURE(name);
     CHECK(is_varve_name(name));

@@ -26,7 +26,6 @@ struct Committing {
     core.current.publish(nullptr, std::make_shared<LogVersion>(LogVersion::of(manifest, nullptr)),
                          {20, 10});
     REQUIRE(commit_manifest(*storage, manifest));
-    REQUIRE(commit_manifest(*storage, manifest));  // it is in its slots now
     versions.emplace(core);
   }
 
@@ -65,7 +64,7 @@ TEST_CASE("version set: a transient error changes nothing, and uses up a generat
   CHECK(log.versions->current() == before);
   CHECK(!log.core.failure.happened());
   REQUIRE(log.trim(7));
-  CHECK(log.core.current.facts()->generation == 12);  // 11 belongs to the slot of 9
+  CHECK(log.core.current.facts()->generation == 12);  // 11 belongs to the copy of 9
   CHECK((*load_manifest(*log.storage))->start_offset == 7);
 }
 

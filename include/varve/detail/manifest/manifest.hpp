@@ -494,10 +494,13 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   const auto segments = load_le<std::uint32_t>(at + 64);
   const auto dropped = load_le<std::uint32_t>(at + 68);
   const auto compacted = load_le<std::uint32_t>(at + 112);
-  if (file.size() != head + manifest_check_bytes + epochs * std::uint64_t{manifest_epoch_bytes} +
-                         segments * std::uint64_t{manifest_segment_bytes} +
-                         dropped * std::uint64_t{manifest_dropped_bytes} +
-                         compacted * std::uint64_t{manifest_replaced_bytes})
+  const std::uint64_t needed = head + manifest_check_bytes +
+                               epochs * std::uint64_t{manifest_epoch_bytes} +
+                               segments * std::uint64_t{manifest_segment_bytes} +
+                               dropped * std::uint64_t{manifest_dropped_bytes} +
+                               compacted * std::uint64_t{manifest_replaced_bytes};
+  // The current version may have zeros before its check.
+  if (file.size() < needed || (file.size() > needed && version != manifest_version))
     return bad_manifest("the entry counts do not match the file size");
 
   Manifest manifest{get_head(file.first(head))};

@@ -45,7 +45,7 @@ struct Recovered {
   std::vector<TailSegment> sealed_tail{};
   bool was_idle = false;           // writing: `active` ends in a header that proves it durable
   bool has_value_file = false;     // writing
-  bool has_durable_names = false;  // writing: see ManifestFiles
+  bool has_durable_names = false;  // writing: see ManifestCommit
 };
 
 // Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
@@ -225,7 +225,6 @@ inline Result<Recovered> create_log(StorageBackend& storage, const Options& opti
   Recovered recovered;
   recovered.manifest = new_manifest(options);
   if (draws_epochs(options)) recovered.manifest.stamp = storage.renew_stamp();
-  VARVE_TRY(storage.open(manifest_spare_name, OpenMode::create));  // one sync serves both names
   VARVE_TRY(store_manifest(storage, recovered.manifest));
   recovered.has_durable_names = true;
   recovered.end.next_offset = recovered.durable_offset = recovered.manifest.next_offset;
@@ -418,8 +417,7 @@ inline Result<void> check_replicator(const StorageBackend& storage, const Manife
 }
 
 inline Result<void> check_place(StorageBackend& storage, const Options& options) {
-  const auto manifest = storage.stat(manifest_name);
-  if (manifest || !is_missing(manifest.error())) return {};
+  if (has_manifest(storage)) return {};
   VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(storage));
   auto vacant = check_vacant(storage, inventory, options);
   // Whether a log is damaged is for whoever has its lock to say.

@@ -80,6 +80,7 @@ inline void EventLog::on_recovered(const RecoveryReport& report) {
   for (const Damage& lost : report.lost)
     write(events::records_lost, lost.file, lost.begin, lost.end, lost.offsets.begin,
           lost.offsets.end, lost.what);
+  for (const Damage& one : report.repairable) write(events::manifest_repaired, one.file, one.what);
   for (const std::string& file : report.unknown_files) write(events::unknown_file, file);
 }
 

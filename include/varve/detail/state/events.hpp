@@ -37,6 +37,9 @@ inline constexpr auto torn_tail =
 inline constexpr auto records_lost = event(
     "records_lost", LogLevel::error, "durable records are damaged; the others remain readable",
     "file", "begin_position", "end_position", "begin_offset", "end_offset", "what");
+inline constexpr auto manifest_repaired =
+    event("manifest_repaired", LogLevel::warn,
+          "a copy of the manifest is written again from the other one", "file", "what");
 inline constexpr auto unknown_file =
     event("unknown_file", LogLevel::warn,
           "a file that does not belong to varve was found and left in place", "file");

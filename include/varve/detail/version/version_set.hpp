@@ -45,7 +45,7 @@ inline ActiveView view_of(const std::shared_ptr<SegmentWriter>& writer) noexcept
 // Thread-safe.
 class VersionSet {
  public:
-  // `log` has its recovered version, and outlives this. See ManifestFiles for `has_durable_names`.
+  // `log` has its recovered version, and outlives this. See ManifestCommit for `has_durable_names`.
   explicit VersionSet(LogCore& log, bool has_durable_names = false)
       : core(log),
         locks(log.locks),
@@ -143,7 +143,7 @@ class VersionSet {
   // Gives the manifest's files disk blocks of their own, if the disk has any.
   Result<void> claim_room() {
     const MutexLock lock(locks.manifest);
-    auto claimed = ManifestFiles(*core.storage).reserve(wanted_room());
+    auto claimed = reserve_manifest(*core.storage, wanted_room());
     if (claimed || is_transient(claimed.error())) return {};
     return claimed;
   }
@@ -153,7 +153,7 @@ class VersionSet {
     const std::uint64_t room = wanted_room();
     if (room <= room_.load() || !locks.manifest.try_lock()) return {};
     const MutexLock lock(locks.manifest, std::adopt_lock);
-    VARVE_TRY(ManifestFiles(*core.storage).reserve(room));
+    VARVE_TRY(reserve_manifest(*core.storage, room));
     room_.store(room);
     return {};
   }
@@ -246,6 +246,8 @@ class VersionSet {
     manifest.stamp = stamp_.value_or(manifest.stamp);
     auto stored = commit_manifest(*core.storage, manifest, has_durable_names_);
     generation_ = manifest.generation;
+    // A commit gives back room that is far more than it needs.
+    room_.store(std::min(room_.load(), manifest_room(manifest, manifest.segments.size())));
     if (!stored) {
       if (!is_transient(stored.error())) core.fail(stored.error());
       return stored;
@@ -300,7 +302,7 @@ class VersionSet {
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
   std::optional<std::uint64_t> stamp_ VARVE_GUARDED_BY(locks.manifest);
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
-  std::atomic<std::uint64_t> room_{slot_page_bytes};  // that rolls have reserved in each slot
+  std::atomic<std::uint64_t> room_{manifest_page_bytes};  // that rolls have reserved in each copy
 };
 
 }  // namespace varve::inline v0::detail

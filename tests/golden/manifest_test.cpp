@@ -1,0 +1,106 @@
+// The files of the manifest: v7 has those of today, and v6 and v6-logs those that release 0.6 wrote.
+#include <filesystem>
+#include <string>
+
+#include "support/catch.hpp"
+#include "support/log_files.hpp"
+#include "support/paths.hpp"
+#include "support/small_disk.hpp"
+#include "varve/detail/manifest/manifest_file.hpp"
+#include "varve/file_storage.hpp"
+#include "varve/inspect.hpp"
+
+namespace varve::test::golden_manifest {
+namespace {
+
+std::shared_ptr<StorageBackend> folder(const std::string& name, bool create = false) {
+  if (create) std::filesystem::create_directories(tests_dir / "golden" / name);
+  return open_file_storage(tests_dir / "golden" / name, create).value();
+}
+
+Files make_log(bool closes) {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, small_options());
+  append_known(log, 12, Ack::disk);
+  REQUIRE(log.pin("applied", {8}));
+  REQUIRE(log.checkpoint({8}, bytes("state"), {.keep_from = Offset{5}}));
+  if (closes) REQUIRE(log.close());
+  Files files = copy_files(*storage);
+  for (const char* name : {"LOCK", "CHECKPOINT.spare", "spare.log"}) files.erase(name);
+  return files;
+}
+
+// Two pages, with a value in each field that a plain log leaves empty.
+detail::Manifest full_manifest() {
+  detail::Manifest manifest;
+  manifest.log = {0x0123456789ABCDEF, 0xFEDCBA9876543210};
+  manifest.generation = 9;
+  manifest.epochs = {{1, 0}};
+  manifest.start_offset = manifest.next_offset = manifest.prefix_offset = 3000;
+  manifest.replicated = manifest.has_values = manifest.has_pins = true;
+  manifest.prefix_sequence = 70;
+  manifest.stamp = 0x1122334455667788;
+  manifest.journal = {5, "../journal", 2};
+  for (; manifest.next_segment_id <= 300; ++manifest.next_segment_id)
+    manifest.dropped.push_back({manifest.next_segment_id, 10 * (manifest.next_segment_id - 1)});
+  return manifest;
+}
+
+Files make_full() {
+  const auto storage = make_memory_storage();
+  REQUIRE(detail::store_manifest(*storage, full_manifest()));
+  return copy_files(*storage);
+}
+
+TEST_CASE("golden: a log of release 0.6 whose slots have two pages opens", "[golden]") {
+  Log log = open_log(memory_with(copy_files(*folder("v6"))));
+  CHECK(append_text(log, "more").value() == Offset{3000});
+}
+
+TEST_CASE("golden: a log of release 0.6 is read as it is, and converted on a full disk",
+          "[golden]") {
+  const std::string name = GENERATE("v6-logs/closed", "v6-logs/killed");
+  CAPTURE(name);
+  const Files golden = copy_files(*folder(name));
+  const auto disk = std::make_shared<SmallDisk>(memory_with(golden), 1u << 20);
+  const std::vector<std::string> values{"two", "three"};
+  CHECK(read_values(open_log(disk, read_only()), {1}) == values);
+  CHECK(verify(*disk).value().repairable.empty());
+  CHECK((copy_files(*disk) == golden));
+
+  disk->overdraw(1u << 20);
+  const Log log = open_log(disk);
+  CHECK(log.recovery().repairable.empty());
+  CHECK(log.start_offset() == Offset{1});
+  CHECK(read_values(log, {1}) == values);
+  const Files files = copy_files(*disk);
+  CHECK(files.at("MANIFEST") == files.at("MANIFEST.2"));
+  CHECK(!files.contains("MANIFEST.spare"));
+}
+
+TEST_CASE("golden: a log of version 7 opens with either copy of its manifest", "[golden]") {
+  Files files = copy_files(*folder(GENERATE("v7/closed", "v7/killed")));
+  files.erase(GENERATE("", "MANIFEST", "MANIFEST.2"));
+  const Log log = open_log(memory_with(files));
+  CHECK(log.start_offset() == Offset{5});
+  CHECK(log.end_offset() == Offset{12});
+  CHECK(read_back(log).exact());
+}
+
+TEST_CASE("golden: version 7 is written byte for byte", "[golden]") {
+  CHECK((make_log(/*closes=*/true) == copy_files(*folder("v7/closed"))));
+  CHECK((make_log(/*closes=*/false) == copy_files(*folder("v7/killed"))));
+  CHECK((make_full() == copy_files(*folder("v7/full"))));
+  CHECK(encode_manifest(detail::load_manifest(*folder("v7/full")).value().value()) ==
+        encode_manifest(full_manifest()));
+}
+
+TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
+  write_files(*folder("v7/closed", true), make_log(/*closes=*/true));
+  write_files(*folder("v7/killed", true), make_log(/*closes=*/false));
+  write_files(*folder("v7/full", true), make_full());
+  CHECK(copy_files(*folder("v7/full")).size() == 2);
+}
+
+}  // namespace
+}  // namespace varve::test::golden_manifest
