@@ -17,7 +17,7 @@
 #include "support/journal.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
-#include "support/lone_replicator.hpp"
+#include "support/lone_replica.hpp"
 #include "support/mounts.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/small_disk.hpp"

@@ -17,3 +17,12 @@ if(TARGET varve_cli AND TARGET varve_kafka)
     "${broker_test}" PROPERTIES LABELS volumes SKIP_REGULAR_EXPRESSION "OK .skipped" ENVIRONMENT
                                 "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${modules}")
 endif()
+
+if(TARGET varve_cli AND VARVE_PLATFORM STREQUAL "linux")
+  set(command_test "full volume: the command trims, truncates and restores")
+  add_test(NAME "${command_test}" COMMAND Python3::Interpreter -B "${folder}/test_command.py" -v)
+  set_tests_properties(
+    "${command_test}"
+    PROPERTIES LABELS volumes SKIP_REGULAR_EXPRESSION "OK .skipped" ENVIRONMENT
+               "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/cluster/clients")
+endif()
