@@ -62,9 +62,12 @@ inline bool same_files(const Files& a, const Files& b) {
 
 // Makes the size, the counts (of few) and the check those of the rest.
 inline void reseal_manifest(Buffer& file) {
-  constexpr std::size_t fixed = 120;
   constexpr std::size_t check = 8;
-  file.resize(std::max(file.size(), fixed + check));
+  file.resize(std::max(file.size(), detail::manifest_fixed_bytes + check));
+  const bool is_current =
+      detail::load_le<std::uint32_t>(file.data() + 8) == detail::manifest_version;
+  const std::uint32_t version = is_current ? detail::manifest_version : detail::format_version;
+  const std::size_t fixed = detail::manifest_head_bytes(version);
   const auto count = [&](std::size_t at, std::uint32_t end) {
     const std::uint32_t few = detail::load_le<std::uint32_t>(file.data() + at) % end;
     detail::store_le(file.data() + at, few);
@@ -75,7 +78,7 @@ inline void reseal_manifest(Buffer& file) {
   const std::size_t dropped = count(68, 4);
   file.resize(fixed + check + 16 * epochs + 64 * segments + 16 * dropped);
   detail::store_le(file.data(), detail::manifest_magic);
-  detail::store_le(file.data() + 8, detail::format_version);
+  detail::store_le(file.data() + 8, version);
   detail::store_le(file.data() + 12, static_cast<std::uint32_t>(file.size()));
   detail::store_le(file.data() + file.size() - check,
                    detail::checksum(Bytes(file).first(file.size() - check)));
