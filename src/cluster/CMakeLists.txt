@@ -29,6 +29,7 @@ set(sources
     node/controller/controller.cpp
     node/controller/healer.cpp
     node/controller/level_survey.cpp
+    node/controller/quorum_change.cpp
     node/controller/recovery.cpp
     node/gossip/descriptions.cpp
     node/gossip/detours.cpp

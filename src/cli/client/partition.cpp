@@ -8,6 +8,7 @@
 #include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
+#include "stream/topic/quorum_preset.hpp"
 
 namespace varve::cli {
 namespace {
@@ -51,20 +52,21 @@ Json partition_row(const cluster::PartitionDescription& partition) {
   Json lag = Json::array();
   for (const cluster::ReplicaDescription& replica : partition.replicas)
     lag.push_back(replica.lag_records < 0 ? Json() : Json(replica.lag_records));
-  return {{"topic", partition.topic},
-          {"partition", partition.partition},
-          {"leader", node_json(partition.leader)},
-          {"epoch", partition.leader_epoch},
-          {"replication_factor", partition.replication_factor},
-          {"write_quorum", partition.write_quorum},
-          {"read_quorum", partition.replication_factor - partition.write_quorum + 1},
-          {"replicas", nodes(nullptr)},
-          {"voters", nodes(&cluster::ReplicaDescription::votes)},
-          {"in_sync", nodes(&cluster::ReplicaDescription::in_sync)},
-          {"lag", lag},
-          {"moving", partition.moving},
-          {"adding", nodes(&cluster::ReplicaDescription::adding)},
-          {"removing", nodes(&cluster::ReplicaDescription::removing)}};
+  return {
+      {"topic", partition.topic},
+      {"partition", partition.partition},
+      {"leader", node_json(partition.leader)},
+      {"epoch", partition.leader_epoch},
+      {"replication_factor", partition.replication_factor},
+      {"write_quorum", partition.write_quorum},
+      {"read_quorum", stream::read_quorum_of(partition.replication_factor, partition.write_quorum)},
+      {"replicas", nodes(nullptr)},
+      {"voters", nodes(&cluster::ReplicaDescription::votes)},
+      {"in_sync", nodes(&cluster::ReplicaDescription::in_sync)},
+      {"lag", lag},
+      {"moving", partition.moving},
+      {"adding", nodes(&cluster::ReplicaDescription::adding)},
+      {"removing", nodes(&cluster::ReplicaDescription::removing)}};
 }
 
 Result<void> list_partitions(const cluster::Admin& admin, const PartitionRequest& request,

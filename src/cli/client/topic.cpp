@@ -18,6 +18,7 @@
 #include "positions.hpp"
 #include "report.hpp"
 #include "stream/topic/cleanup_policy.hpp"
+#include "stream/topic/quorum_preset.hpp"
 #include "topic_configs.hpp"
 #include "topic_plan.hpp"
 #include "topic_replicas.hpp"
@@ -285,7 +286,8 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
   report.item({{"topic", json_of(request.name)},
                {"replication_factor", replicas},
                {"write_quorum", quorum ? Json(*quorum) : Json()},
-               {"read_quorum", quorum ? Json(replicas - *quorum + 1) : Json()},
+               {"read_quorum",
+                quorum ? Json(stream::read_quorum_of<std::int64_t>(replicas, *quorum)) : Json()},
                {"archived_bytes", archived.empty() ? Json() : Json(archived_sum)},
                {"configs", shown},
                {"partitions", partitions},

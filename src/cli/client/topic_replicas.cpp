@@ -30,8 +30,7 @@ std::optional<std::int64_t> write_quorum_of(const std::map<std::string, std::str
     const auto parsed = parse_count(found->second, 1, INT32_MAX);
     return parsed ? static_cast<std::int64_t>(*parsed) : otherwise;
   };
-  return std::max(count("write.quorum", replicas / 2 + 1),
-                  std::min(count("min.insync.replicas", 1), replicas));
+  return std::max(count("write.quorum", replicas / 2 + 1), count("min.insync.replicas", 1));
 }
 
 ReplicaLags replica_lags(const Client& client, const rd_kafka_metadata_t& metadata) {

@@ -24,8 +24,7 @@ void add_backup_topic(const Metadata& metadata, const TopicRecord& record,
                       std::vector<KeyValue>& entries) {
   stream::TopicMetadata topic{record.name, record.id, {}, record.config};
   topic.partitions.resize(static_cast<std::size_t>(record.partitions));
-  SavedReplication saved{.write_quorum = topic.config[SavedReplication::quorum_setting]};
-  topic.config.erase(SavedReplication::quorum_setting);
+  SavedReplication saved;
   for (std::int32_t i = 0; i < record.partitions; ++i) {
     const Assignment& assignment = *metadata.assignment({record.id, i});
     saved.factors.push_back(assignment.factor);

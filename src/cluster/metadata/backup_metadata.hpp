@@ -12,7 +12,7 @@ namespace varve::inline v0::cluster {
 // What a single node cannot apply of a topic. It ignores this entry.
 struct SavedReplication {
   std::vector<std::uint32_t> factors{};  // by partition
-  std::string write_quorum{};            // the topic's own setting, or empty
+  std::string write_quorum{};            // the topic's setting, if an older release has left it out
 
   static constexpr const char* quorum_setting = "write.quorum";
   static std::string key(const Uuid& topic) { return "replication/" + stream::to_text(topic); }

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "cluster/node/controller/quorum_change.hpp"
 #include "cluster/node/start/startup.hpp"
 #include "cluster/protocol/relayed.hpp"
 #include "stream/api/service.hpp"
@@ -393,6 +394,16 @@ void Agent::submit(Command command, Done<Response<Outcome>> done) {
   core_.post([this, command = std::move(command),
               tell = at_least_once(std::move(done), {stream::closed_status()})]() mutable {
     commands_.submit(std::move(command), std::move(tell));
+  });
+}
+
+void Agent::alter_config(command::AlterConfig request, Done<Status> done) {
+  core_.post([this, request = std::move(request),
+              tell = at_least_once(std::move(done), stream::closed_status())] {
+    const auto change = std::make_shared<QuorumChange>(core_, gossip_, request, tell);
+    commands_.submit(request, [change, tell](const Response<Outcome>& response) {
+      response.status.ok() ? change->confirm() : tell(response.status);
+    });
   });
 }
 

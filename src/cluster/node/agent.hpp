@@ -50,6 +50,8 @@ class Agent {
   void receive(const std::string& from, stream::Buffer request, raft::Reply reply);
 
   void submit(Command command, Done<Response<Outcome>> done);
+  // Completes when a write quorum that it sets is in force.
+  void alter_config(command::AlterConfig request, Done<Status> done);
   // Completes when all partitions of the topic have leaders, or after a few election timeouts.
   void await_leaders(const std::string& topic, Done<stream::TopicPtr> done);
   void elect(const TopicPartition& partition, Done<Status> done);

@@ -62,7 +62,7 @@ class ClusterCatalog final : public stream::Catalog {
     return context_.deletion.topic_overrides();
   }
   void alter_config(stream::AlterConfigRequest request, Done<Status> done) override {
-    submit(std::move(request), std::move(done));
+    agent_.alter_config(std::move(request), std::move(done));
   }
 
   std::uint64_t values_revision() const override { return agent_.values_revision(); }

@@ -23,7 +23,8 @@ void Planner::set_quorums(const GroupId& group, Assignment& assignment) {
                      std::min(assignment.write_quorum, factor));
   };
   auto [voters, write_quorum] = quorums(assignment.factor);
-  // Otherwise writes would stop until the new replicas have caught up.
+  // Otherwise writes would stop until the new replicas have caught up. Only a default is lower with
+  // fewer replicas.
   if (assignment.moving && assignment.previous_factor < assignment.factor)
     write_quorum = std::min(write_quorum, quorums(assignment.previous_factor).second);
   if (voters != assignment.voters) ++assignment.version;

@@ -54,9 +54,14 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
 TopicReplication describe_replication(const Service& service, const TopicMetadata& topic) {
   TopicReplication all;
   all.replicas = topic.partitions.empty() ? 1 : topic.partitions.front().factor;
-  const auto settings = resolve_settings(topic.config, service.options(), all.replicas);
-  all.write_quorum = settings ? settings->write_quorum : all.replicas;
-  all.read_quorum = all.replicas - all.write_quorum + 1;
+  // The lowest that is in force. A default can differ between partitions while they move.
+  all.write_quorum = least_write_quorum(topic.config, service.options());
+  if (!topic.partitions.empty()) {
+    const auto lowest =
+        std::ranges::min_element(topic.partitions, {}, &PartitionMetadata::write_quorum);
+    all.write_quorum = std::max(all.write_quorum, lowest->write_quorum);
+  }
+  all.read_quorum = read_quorum_of(all.replicas, all.write_quorum);
 
   std::map<std::pair<std::int32_t, std::int32_t>, std::uint64_t> lags;
   for (const ReplicaLag& one : service.catalog().replica_lag(topic))

@@ -28,8 +28,9 @@ struct PartitionMetadata {
   // How many replicas it should have. `replicas` has more during a move, and fewer if a removed
   // node has no replacement.
   std::uint32_t factor = 1;
-  bool under_replicated = false;  // too few are in sync; a move in itself does not cause that
-  bool lacks_quorum = false;      // it has a leader, but too few replicas can store a write
+  bool under_replicated = false;   // too few are in sync; a move in itself does not cause that
+  bool lacks_quorum = false;       // it has a leader, but too few replicas can store a write
+  std::uint32_t write_quorum = 1;  // in force in a cluster; see also least_write_quorum()
 };
 
 // Immutable; a change of the topic makes a new one.

@@ -62,12 +62,11 @@ Result<void> check_declared_topics(const DeclaredTopics& topics, const BrokerOpt
   for (const auto& [name, topic] : topics) {
     const std::uint32_t replicas =
         topic.replicas > 0 ? static_cast<std::uint32_t>(topic.replicas) : any_replicas;
-    const auto settings =
-        resolve_settings(declared_config(topic), options, in_cluster ? replicas : 1);
     const Status status =
         first_failure({check_topic_name(name), check_not_internal(name),
                        check_partition_count(std::max(topic.partitions, 1), 0, 0, options),
-                       settings ? Status() : to_status(settings.error())});
+                       check_cluster_config(declared_config(topic), nullptr, options,
+                                            in_cluster ? replicas : 1)});
     if (!status.ok())
       return Error(varve::Errc::invalid_argument,
                    fmt::format("topic '{}': {}", name, status.message));

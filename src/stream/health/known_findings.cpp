@@ -15,6 +15,7 @@
 #include "stream/health/diagnosis.hpp"
 #include "stream/node/node_findings.hpp"
 #include "stream/share/group_settings.hpp"
+#include "stream/topic/topic_rules.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::stream {
@@ -148,11 +149,29 @@ void add_replication_findings(const TopicMetadata& topic, const ReplicaFaults& f
       "start the nodes of the replicas; if they are lost for good, see 'varve partition recover'",
       [](const PartitionMetadata& one) { return one.leader < 0; });
   add(checks::no_write_quorum, "too few replicas can store writes to",
-      "start the nodes of the replicas, and free space on those that are full",
-      [](const PartitionMetadata& one) { return one.lacks_quorum; });
+      "start the nodes of the replicas, and free space on those that are full; while new replicas "
+      "catch up, wait or lower write.quorum and min.insync.replicas",
+      [](const PartitionMetadata& one) {
+        return one.lacks_quorum && one.write_quorum <= one.factor;
+      });
   add(checks::under_replicated, "replicas are missing or behind in",
       "start or replace the missing nodes, and restart no other until they are in sync",
       [](const PartitionMetadata& one) { return one.leader >= 0 && one.under_replicated; });
+}
+
+// No node's return helps here, and a single broker can have it too.
+void add_excessive_quorum(const TopicMetadata& topic, const BrokerOptions& broker, Findings& all) {
+  const std::uint32_t least = least_write_quorum(topic.config, broker);
+  for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
+    const PartitionMetadata& one = topic.partitions[static_cast<std::size_t>(i)];
+    const std::uint32_t quorum = std::max(least, one.write_quorum);
+    if (quorum <= one.factor) continue;
+    all.emplace_back(checks::no_write_quorum,
+                     fmt::format("the write quorum of {} exceeds the number of replicas of '{}'",
+                                 quorum, topic.name),
+                     quorum_remedy(one.factor), FindingScope{topic.name, i});
+    return;
+  }
 }
 
 void add_findings_of_nodes(const Catalog& catalog, const ClusterView& view, Findings& own,
@@ -186,6 +205,8 @@ Findings gather_findings(const Catalog& catalog, const ClusterViewPtr& view, Fin
     for (const TopicPtr& topic : catalog.topics()) add_replication_findings(*topic, faults, all);
     for (const TopicMetadata& log : view->own_logs) add_replication_findings(log, faults, all);
   }
+  for (const TopicPtr& topic : catalog.topics())
+    add_excessive_quorum(*topic, catalog.options(), all);
   for (const auto& [group, topic] : missing_dead_letter_topics(catalog))
     all.emplace_back(
         checks::dead_letter_topic,

@@ -271,6 +271,13 @@ Result<void> Partition::configure_archive() {
 std::optional<StoredBatch> Partition::accept(const ProduceRequest& request,
                                              ProduceResult& result) const {
   if (result.status = check_not_internal(id_.topic); !result.status.ok()) return std::nullopt;
+  if (settings_->write_quorum > settings_->replicas) {
+    result.status = {
+        Errc::not_enough_replicas,
+        fmt::format("the write quorum of {} exceeds the topic's number of replicas; {}",
+                    settings_->write_quorum, quorum_remedy(settings_->replicas))};
+    return std::nullopt;
+  }
   BatchRules rules = settings_->rules;
   rules.allow_zstd = request.allow_zstd;
   auto batch = accept_batch(request.batch, rules, context_.now_ms(), result.record_errors);

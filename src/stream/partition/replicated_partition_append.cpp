@@ -27,8 +27,9 @@ Status submit_refusal(const Error& error) {
 
 Status quorum_missing(std::uint32_t quorum) {
   return {Errc::not_enough_replicas,
-          fmt::format("fewer than {} replicas are storing records; restore or replace the others, "
-                      "or lower write.quorum and min.insync.replicas",
+          fmt::format("fewer than {} replicas are storing records; wait until new ones have caught "
+                      "up, restore or replace the others, or lower write.quorum and "
+                      "min.insync.replicas",
                       quorum)};
 }
 

@@ -82,8 +82,8 @@ Result<void> check_options(const BrokerOptions& options, bool in_cluster) {
       return bad(std::string(name) + " must be between zero and 100 years");
   }
   // In a cluster, whether a default write quorum fits is checked for each topic.
-  if (const auto settings = resolve_settings({}, options, in_cluster ? any_replicas : 1); !settings)
-    return bad("topic_defaults: " + settings.error().context());
+  const Status defaults = check_cluster_config({}, nullptr, options, in_cluster ? any_replicas : 1);
+  if (!defaults.ok()) return bad("topic_defaults: " + defaults.message);
   return {};
 }
 

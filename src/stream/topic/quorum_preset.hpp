@@ -30,4 +30,10 @@ inline std::optional<std::uint32_t> preset_write_quorum(Quorum preset, std::uint
   return preset == Quorum::read_optimized ? replicas : std::max(replicas / 2, 1u);
 }
 
+// R: any R replicas have all acknowledged records. W can exceed RF, and then none is acknowledged.
+template <class Count>
+Count read_quorum_of(Count replicas, Count write_quorum) {
+  return replicas - std::min(write_quorum, replicas) + 1;
+}
+
 }  // namespace varve::inline v0::stream

@@ -76,14 +76,27 @@ Status check_cluster_config(const TopicConfig& config, const TopicConfig* old,
                             const BrokerOptions& broker, std::uint32_t replicas) {
   const auto settings = resolve_settings(config, broker, replicas);
   if (!settings) return to_status(settings.error());
-  if (settings->min_insync <= replicas) return {};
-  if (old != nullptr) {  // a topic that was imported from a single node keeps its value
-    const auto before = resolve_settings(*old, broker, replicas);
-    if (before && before->min_insync == settings->min_insync) return {};
+  for (const char* name : quorum_settings) {
+    const std::int64_t wanted = number_setting(name, config, broker);
+    if (wanted <= replicas || (old != nullptr && wanted <= number_setting(name, *old, broker)))
+      continue;
+    if (replicas == 1) {
+      return {
+          Errc::invalid_config,
+          fmt::format("{} is {}; it must be 1, because the topic has one replica", name, wanted)};
+    }
+    return {Errc::invalid_config,
+            fmt::format("{} is {}; it must be from 1 to {}, the topic's number of replicas", name,
+                        wanted, replicas)};
   }
-  return {Errc::invalid_config,
-          fmt::format("min.insync.replicas is {}; it must be 1, because the topic has one replica",
-                      settings->min_insync)};
+  return {};
+}
+
+std::string quorum_remedy(std::uint32_t replicas) {
+  return fmt::format(
+      "lower the topic's write.quorum and min.insync.replicas to {}, or give it more replicas in a "
+      "cluster",
+      replicas);
 }
 
 }  // namespace varve::inline v0::stream

@@ -32,9 +32,12 @@ VARVE_EXPORT Result<TopicSettings> accept_config(TopicConfig& config, const Topi
                                                  const BrokerOptions& broker,
                                                  std::uint32_t replicas = 1);
 
-// The further rules of a cluster, after accept_config(). `old` is null for a new topic.
-// Errors: Errc::invalid_config.
+// Whether `config` is valid, and `replicas` are enough for its write quorum. `old` is null for a new
+// topic. A quorum that was too high already may stay or fall. Errors: Errc::invalid_config.
 VARVE_EXPORT Status check_cluster_config(const TopicConfig& config, const TopicConfig* old,
                                          const BrokerOptions& broker, std::uint32_t replicas);
+
+// How to make a topic writable whose write quorum exceeds its `replicas`.
+std::string quorum_remedy(std::uint32_t replicas);
 
 }  // namespace varve::inline v0::stream

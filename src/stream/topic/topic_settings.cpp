@@ -84,7 +84,7 @@ constexpr Setting known_settings[] = {
     {"min.compaction.lag.ms", ConfigType::int64, "0", 0, "", "log.cleaner.min.compaction.lag.ms",
      "Records are not compacted until this long after their append."},
     {"min.insync.replicas", ConfigType::int32, "1", 1, "", "min.insync.replicas",
-     "A lower bound for write.quorum. It has no effect on a single node."},
+     "A lower bound for write.quorum. With fewer replicas, the topic takes no records."},
     {"preallocate", ConfigType::boolean, "false", 0, "", "", no_effect},
     {"remote.copy.lag.bytes", ConfigType::int64, "-1", -1, "", "", no_effect},
     {"remote.copy.lag.ms", ConfigType::int64, "0", -1, "", "", no_effect},
@@ -299,23 +299,13 @@ Result<void> resolve_tiering(const EffectiveConfig& config, const BrokerOptions&
 
 Result<void> resolve_quorum(const EffectiveConfig& config, std::uint32_t replicas,
                             TopicSettings& settings) {
-  settings.min_insync = static_cast<std::uint32_t>(config.number("min.insync.replicas"));
-  // A single node runs applications that were set up for a cluster.
-  const std::int64_t least = replicas == 1 ? 1 : settings.min_insync;
   const std::int64_t own = config.number("write.quorum");
-  for (const auto& [name, wanted] :
-       {std::pair("write.quorum", own), std::pair("min.insync.replicas", least)}) {
-    if (wanted != 0 && wanted <= replicas) continue;
-    if (replicas == 1) {
-      return Error(
-          Errc::invalid_config,
-          fmt::format("{} is {}; it must be 1, because the topic has one replica", name, wanted));
-    }
+  if (own == 0)
     return Error(Errc::invalid_config,
-                 fmt::format("{} is {}; it must be from 1 to {}, the topic's number of replicas",
-                             name, wanted, replicas));
-  }
-  const std::int64_t quorum = std::max(own < 0 ? std::int64_t{replicas / 2 + 1} : own, least);
+                 "write.quorum is 0; it must be at least 1, or -1 for a majority");
+  const std::int64_t quorum = std::max(own < 0 ? std::int64_t{replicas / 2 + 1} : own,
+                                       config.number("min.insync.replicas"));
+  settings.replicas = replicas;
   settings.write_quorum = static_cast<std::uint32_t>(quorum);
   settings.voters = static_cast<std::uint32_t>(std::min<std::int64_t>(replicas, 2 * quorum - 1));
   return {};
@@ -379,6 +369,13 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
   settings.rules = resolve_rules(config, settings);
   settings.rules.uncompressed_bytes_max = broker.uncompressed_batch_bytes_max;
   return settings;
+}
+
+std::uint32_t least_write_quorum(const TopicConfig& config, const BrokerOptions& broker) {
+  std::int64_t least = 1;
+  for (const char* name : quorum_settings)
+    least = std::max(least, number_setting(name, config, broker));
+  return static_cast<std::uint32_t>(least);
 }
 
 Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& request,
@@ -450,6 +447,11 @@ std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerO
 std::string topic_default(std::string_view name, const BrokerOptions& broker) {
   const TopicConfig none;
   return std::string(EffectiveConfig(none, broker).string(name));
+}
+
+std::int64_t number_setting(std::string_view name, const TopicConfig& config,
+                            const BrokerOptions& broker) {
+  return EffectiveConfig(config, broker).number(name);
 }
 
 std::string_view broker_name_of(std::string_view setting) {

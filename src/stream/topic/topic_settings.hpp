@@ -31,9 +31,11 @@ struct TopicSettings {
   Millis segment_age{0};
   bool tiered = false;  // then `retention` is the total, with the archive
   Retention local_retention{};
-  std::uint32_t write_quorum = 1;  // replicas that store a batch before it is acknowledged
-  std::uint32_t voters = 1;        // the other replicas are standbys
-  std::uint32_t min_insync = 1;    // above the number of replicas only if there is one
+  std::uint32_t replicas = 1;
+  // The replicas that store a batch before it is acknowledged. It can exceed `replicas`, as in a
+  // cluster's topic on a single node. The topic then takes no records.
+  std::uint32_t write_quorum = 1;
+  std::uint32_t voters = 1;  // the other replicas are standbys
   std::optional<FlushLimits> write_caching{};
 };
 
@@ -43,6 +45,14 @@ VARVE_EXPORT Result<TopicSettings> resolve_settings(const TopicConfig& config,
                                                     const BrokerOptions& broker,
                                                     std::uint32_t replicas = 1,
                                                     const TopicConfig& overrides = {});
+
+// The settings that ask for a write quorum.
+inline constexpr const char* quorum_settings[] = {"write.quorum", "min.insync.replicas"};
+
+// The write quorum that the user has set, in the topic or as the broker's default; otherwise 1.
+// No write is acknowledged by fewer replicas, however many the topic has.
+VARVE_EXPORT std::uint32_t least_write_quorum(const TopicConfig& config,
+                                              const BrokerOptions& broker);
 
 // `config` after `request`. The result is not validated. Errors: Errc::invalid_config,
 // Errc::invalid_request.
@@ -59,6 +69,9 @@ std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const Brok
                                            const TopicConfig& overrides = {});
 // The broker's default of a known setting, or else the built-in one.
 VARVE_EXPORT std::string topic_default(std::string_view name, const BrokerOptions& broker);
+// The value in effect of a known integer setting.
+std::int64_t number_setting(std::string_view name, const TopicConfig& config,
+                            const BrokerOptions& broker);
 // Kafka's name for the broker's default of a topic setting; empty if it has none.
 std::string_view broker_name_of(std::string_view setting);
 

@@ -16,6 +16,7 @@
 #include "cluster/node/repair/overwritten_records.hpp"
 #include "cluster/protocol/messages.hpp"
 #include "stream/base/context.hpp"
+#include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -74,6 +75,15 @@ struct NodeCore {
 
   const std::string& address() const { return transport.address(); }
   NodeId self() const { return identity.node; }
+
+  // The write quorum in force for a group that exists. Its assignment may have less than the user
+  // has set: after an import, from a controller with other defaults, or from an older release.
+  std::uint32_t write_quorum(const GroupId& group) const {
+    const TopicRecord* const topic = metadata->topic(group.topic);
+    return std::max(
+        metadata->assignment(group)->write_quorum,
+        topic != nullptr ? stream::least_write_quorum(topic->config, broker.options) : 1);
+  }
 
   stream::Context& broker;
   const Options options;

@@ -18,7 +18,7 @@ PartitionDescription describe_group(const NodeCore& core, const Gossip& gossip,
       leader != nullptr ? leader->node : -1,
       hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0,
       assignment.factor,
-      assignment.write_quorum,
+      core.write_quorum(group),
       assignment.moving};
   const NodeIds in_sync = in_sync_nodes(gossip, group, assignment);
   for (const NodeId node : assignment.hosts()) {
@@ -54,14 +54,11 @@ bool lacks_quorum(const NodeCore& core, const Gossip& gossip, const GroupId& gro
     return contains(in_sync, node) && (group.is_internal() || !gossip.is_full(node));
   };
   if (gossip.leader(group) == nullptr) return false;
-  if (assignment.replicas.size() >= assignment.write_quorum &&
-      std::ranges::all_of(assignment.replicas, stores))
+  const std::uint32_t quorum = core.write_quorum(group);
+  if (assignment.replicas.size() >= quorum && std::ranges::all_of(assignment.replicas, stores))
     return false;
-  // A move needs either its old or its new members, and the old write quorum is not known.
-  if (assignment.moving) {
-    const bool keeps_quorum = assignment.previous_factor >= assignment.factor;
-    return std::ranges::count_if(in_sync, stores) < (keeps_quorum ? assignment.write_quorum : 1);
-  }
+  // A move needs either its old or its new members.
+  if (assignment.moving) return std::ranges::count_if(in_sync, stores) < quorum;
   return !has_quorums(describe_group(core, gossip, group, assignment),
                       [&](const ReplicaDescription& one) { return stores(one.node); });
 }

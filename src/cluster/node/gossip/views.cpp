@@ -72,6 +72,7 @@ stream::PartitionMetadata Views::make_partition(const GroupId& group) const {
                                    ? std::min(assignment.factor, assignment.previous_factor)
                                    : assignment.factor;
   partition.under_replicated = partition.in_sync.size() < wanted;
+  partition.write_quorum = core_.write_quorum(group);
   partition.lacks_quorum = lacks_quorum(core_, gossip_, group, partition.in_sync);
   return partition;
 }

@@ -58,8 +58,8 @@ void Replicas::reconcile(const GroupId& group) {
   if (group == metadata_group || !core_.ready ||
       (!slots_.contains(group) && (wanted == nullptr || !wanted->has_host(core_.self()))))
     return;
-  // Not behind other work, because a DeleteRecords request is waiting for it.
-  if (Slot& slot = slots_[group]; wanted != nullptr && slot.open && !slot.busy && !stopped_)
+  // Not behind other work, because a request to delete records or to raise the quorum waits for it.
+  if (Slot& slot = slots_[group]; wanted != nullptr && slot.open && !stopped_)
     configure(group, slot, *wanted);
   due_.insert(group);
   drain();
@@ -347,7 +347,7 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
   std::shared_ptr<const stream::TopicSettings> settings;
   if (topic != nullptr) {
-    slot.applied = {topic->config, wanted.factor, wanted.write_quorum,
+    slot.applied = {topic->config, wanted.factor, core_.write_quorum(group),
                     core_.broker.deletion.topic_overrides()};
     auto resolved = resolve(slot.applied);
     if (!resolved) return fail(group, slot, resolved.error());
@@ -369,7 +369,12 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
       [this, record, settings, has_other_voters, start = wanted.start_offset] {
         return open_replica(record, settings, start, has_other_voters);
       },
-      [](Slot& done) { done.open = true; });
+      [this, group](Slot& done) {
+        done.open = true;
+        // It may lead already, with the settings from before it opened.
+        if (const Assignment* const now = core_.metadata->assignment(group); now && !stopped_)
+          configure(group, done, *now);
+      });
 }
 
 Result<void> Replicas::open_replica(const LocalReplica& replica,
@@ -425,7 +430,7 @@ void Replicas::configure(const GroupId& group, Slot& slot, const Assignment& wan
   if (!partition || slot.record->generation != wanted.generation) return;
   if (std::exchange(slot.start_offset, wanted.start_offset) != wanted.start_offset)
     partition->set_start_offset(wanted.start_offset);
-  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, wanted.write_quorum,
+  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, core_.write_quorum(group),
                core_.broker.deletion.topic_overrides()};
   if (next == slot.applied) return;
   slot.applied = std::move(next);
