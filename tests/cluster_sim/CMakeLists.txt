@@ -25,13 +25,17 @@ endfunction()
 # A seed takes another course whenever the brokers change, so a test names what it must reach.
 varve_add_sweep("cluster sim: brokers keep their promises in rare operations" cluster_sim varve_cluster_sim
                 BRIEF --seed 0 --seeds 23 --reach strike.after_restart
-                FULL --seed 0 --seeds 68 --reach strike.after_restart)
+                FULL --seed 0 --seeds 72 --reach strike.after_restart)
 varve_cluster_sim_test("a restored cluster claims its archive" --plan restore-archive --reach step.claim)
 varve_cluster_sim_test("a remount counts as a lost cache" --plan lose-cache
                        --reach step.remount_all,event.write_cache_lost)
 varve_cluster_sim_test("a queue with blocked dead letters has a finding at a held level"
                        --plan block-dead-letters --with held-level
                        --reach explained.dead-letters-blocked,explained.queue-full)
+varve_cluster_sim_test("a move keeps the write quorum that was set" --plan raise-quorum --seeds 2
+                       --reach check.raised_quorum)
+varve_cluster_sim_test("a restore keeps the write quorum that was set" --plan restore-quorum
+                       --reach check.restored_quorum)
 varve_cluster_sim_test("routine changes raise no error" --plan routine --seeds 2)
 varve_cluster_sim_test("a budget that is too low is a finding" --scenario low-budget --seeds 4)
 varve_cluster_sim_test("an unforeseen error is a finding" --scenario unforeseen-error --seeds 4)

@@ -8,6 +8,7 @@ namespace varve::cluster_sim {
 namespace {
 
 constexpr const char* is_synced_first = "what is acknowledged or shown is on enough disks";
+constexpr const char* keeps_quorum = "an acknowledged record is on the write quorum that was set";
 constexpr const char* stays_synced = "what was acknowledged stays on enough disks";
 
 // Every leader has a committed record, although a move may leave it on fewer than the write quorum.
@@ -58,7 +59,7 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
   const std::string name = ledger.partitions()[in].name();
   std::vector<std::pair<RecordId, int>> lacking;
   for (const RecordId id : ids)
-    if (!released_.contains(id)) lacking.emplace_back(id, still_needed(copies));
+    if (!released_.contains(id)) lacking.emplace_back(id, copies);
   const std::string prefix = "partitions/" + name + ".";
   const auto& objects = world_.store->objects;
   for (auto at = objects.lower_bound(prefix); at != objects.end() && at->first.starts_with(prefix);
@@ -83,10 +84,10 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
   }
   for (const auto& [id, missing] : lacking) {
     if (!ledger.record(id).is_excused && !ledger.may_be_gone(id))
-      violate(rule, only != nullptr
-                        ? fmt::format("node {} lacks {}", only->host.id, ledger.describe(id))
-                        : fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing,
-                                      still_needed(copies)));
+      violate(rule,
+              only != nullptr
+                  ? fmt::format("node {} lacks {}", only->host.id, ledger.describe(id))
+                  : fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing, copies));
     if (only == nullptr) released_.insert(id);
   }
 }
@@ -97,21 +98,31 @@ bool Durability::skips_record() {
 }
 
 void Durability::check_acknowledged(RecordId id) {
-  if (skips_record()) return;
   const Ledger::Record& record = world_.ledger.record(id);
+  const Topic& now = world_.topic_of(record.partition);
+  const bool is_just_set = now.confirmed_quorum > 1 && record.sent_at < now.confirmed_at + 1s;
+  if (!is_just_set && skips_record()) return;
   const Topic& topic = world_.ledger.partitions()[record.partition].topic;
   // A late reply may follow a move, or the compaction of an aborted record.
   const bool is_late = scheduler().now() - record.sent_at > 5s;
   if (is_late && record.is_transactional && topic.is_compacted) return;
   checked_.insert(id);
-  require_records(record.partition, {id}, is_late ? committed_copies(topic) : topic.write_quorum,
-                  is_synced_first);
+  if (is_late)
+    return require_records(record.partition, {id}, still_needed(committed_copies(topic)),
+                           is_synced_first);
+  // Neither a move nor a restore excuses a copy, but its disk may have been lost since.
+  const int quorum =
+      std::max(topic.write_quorum, record.sent_at > now.confirmed_at ? now.confirmed_quorum : 1);
+  if (quorum > topic.write_quorum) count("check.raised_quorum");
+  if (quorum > 1 && world_.repairs.is_restoring) count("check.restored_quorum");
+  require_records(record.partition, {id},
+                  std::max(1, quorum - (world_.repairs.lost_node != 0 ? 1 : 0)), keeps_quorum);
 }
 
 void Durability::check_visible(RecordId id) {
   if (!checked_.insert(id).second || skips_record()) return;
   const PartitionId in = world_.ledger.record(id).partition;
-  require_records(in, {id}, committed_copies(world_.ledger.partitions()[in].topic),
+  require_records(in, {id}, still_needed(committed_copies(world_.ledger.partitions()[in].topic)),
                   is_synced_first);
 }
 
@@ -120,7 +131,7 @@ void Durability::check_partition(PartitionId id) {
   std::vector<RecordId> stored;
   for (const auto& entry : partition.records)
     if (world_.ledger.is_stored(entry.second)) stored.push_back(entry.second);
-  require_records(id, stored, committed_copies(partition.topic), stays_synced);
+  require_records(id, stored, still_needed(committed_copies(partition.topic)), stays_synced);
 }
 
 void Durability::check_replica(Node& node, PartitionId in, std::int64_t begin,

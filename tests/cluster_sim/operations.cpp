@@ -33,6 +33,43 @@ bool reassign(Scene& scene, const Node* avoided, const Node* preferred = nullptr
   });
 }
 
+// Every partition gets `replicas`. One is on the step's node, so its fault holds the move back.
+bool resize(Scene& scene, int replicas) {
+  Topic& topic = scene.world.topics.front();
+  topic.replicas = std::max(topic.replicas, replicas);
+  std::vector<std::int32_t> ids;
+  for (const Node& node : scene.world.nodes)
+    if (&node != &scene.node)
+      ids.insert(ids.begin() + pick_number(scene.random, 0, static_cast<int>(ids.size())), node.id);
+  ids.resize(static_cast<std::size_t>(replicas - 1));
+  ids.push_back(scene.node.id);
+  note(Detail::steps, fmt::format("{} goes to {}", topic.name, fmt::join(ids, ",")));
+  return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
+    for (int partition = 0; partition < topic.partitions; ++partition)
+      VARVE_TRY(cluster::Admin(broker).reassign(topic.name, partition, ids));
+    return {};
+  });
+}
+
+// By either setting. A request that fails may have taken effect.
+bool set_quorum(Scene& scene) {
+  Topic& topic = scene.world.topics.front();
+  if (topic.replicas < 2) return false;
+  const int quorum = scene.random.one_in(8) ? 1 : pick_number(scene.random, 2, topic.replicas);
+  stream::TopicOptions options{.config = {{"write.quorum", "1"}, {"min.insync.replicas", "1"}}};
+  const char* const name = scene.random.one_in(3) ? "write.quorum" : "min.insync.replicas";
+  options.config[name] = std::to_string(quorum);
+  note(Detail::steps, fmt::format("{} gets {}={}", topic.name, name, quorum));
+  topic.asked_quorum = std::max(topic.asked_quorum, quorum);
+  topic.confirmed_quorum = std::min(topic.confirmed_quorum, quorum);
+  if (!scene.world.operate(
+          [&](stream::Broker& broker) { return broker.alter_topic(topic.name, options); }))
+    return false;
+  topic.confirmed_quorum = quorum;
+  topic.confirmed_at = scheduler().now();
+  return true;
+}
+
 bool rebalance(Scene& scene) {
   return scene.world.operate([](stream::Broker& broker) -> Result<void> {
     VARVE_TRY(cluster::Admin(broker).rebalance());
@@ -52,7 +89,7 @@ bool cancel_moves(Scene& scene) {
 }
 
 // The coordinator moves too.
-bool drain_node(Scene& scene) {
+bool drain_node(Scene& scene, bool sets_quorum) {
   World& world = scene.world;
   await_health(world);
   const std::int32_t id = scene.node.id;
@@ -60,6 +97,7 @@ bool drain_node(Scene& scene) {
           [id](stream::Broker& broker) { return cluster::Admin(broker).decommission_node(id); }))
     return false;
   world.aim.arm(scene.random.bits());
+  if (sets_quorum) set_quorum(scene);
   scheduler().sleep(pick_number(scene.random, 1, 12) * 1s);
   world.aim.disarm();
   require_success(world, "recommissioning a node", [id](stream::Broker& broker) {
@@ -235,7 +273,11 @@ ActionTable operator_actions() {
           {"prefer", [](Scene& s) { return reassign(s, nullptr, &s.node); }},
           {"rebalance", rebalance},
           {"cancel_moves", cancel_moves},
-          {"drain", drain_node},
+          {"drain", [](Scene& s) { return drain_node(s, false); }},
+          {"drain_with_quorum", [](Scene& s) { return drain_node(s, true); }},
+          {"grow", [](Scene& s) { return resize(s, pick_number(s.random, 2, 3)); }},
+          {"shrink", [](Scene& s) { return resize(s, pick_number(s.random, 1, 2)); }},
+          {"set_quorum", set_quorum},
           {"abandon_transaction", abandon_transaction},
           {"abort_transactions", abort_transactions},
           {"delete_records", delete_records},

@@ -202,6 +202,7 @@ ActionTable outage_actions() {
       {"rotate_links", rotate_links},
       {"idle", idle},
       {"heal_all", [](Scene& s) { s.world.heal_all(); }},
+      {"start_first", [](Scene& s) { s.world.node(1).start(); }},
       {"start_all", start_all},
       {"settle", [](Scene& s) { settle(s.world); }}};
   ActionTable table;

@@ -19,7 +19,7 @@ struct Topic {
   std::string name{};
   int partitions = 1;
   int replicas = 1;
-  int write_quorum = 1;
+  int write_quorum = 1;  // at its creation, and the least that it ever has
   bool is_compacted = false;
   bool is_tiered = false;
   bool becomes_tiered = false;
@@ -32,6 +32,10 @@ struct Topic {
   int segment_bytes = 16384;
   std::int64_t tombstone_ms = 86'400'000;
   std::map<std::string, std::string> other_config{};  // on which no check depends
+  // Of the action set_quorum: what the cluster has confirmed, since when, and the most ever asked.
+  int confirmed_quorum = 1;
+  Time confirmed_at{};
+  int asked_quorum = 1;
 };
 
 struct Sizes {

@@ -90,7 +90,8 @@ void Progress::judge(PartitionId id, Side side) {
   const bool has_restarted = std::ranges::any_of(world_.nodes, [&](const Node& node) {
     return is_inside(node) && started_[node.host.id].second >= waiting_since_[id];
   });
-  if (!can_serve(partition.topic.name, partition.index, partition.topic.write_quorum) ||
+  const int quorum = std::max(partition.topic.write_quorum, world_.topic_of(id).asked_quorum);
+  if (!can_serve(partition.topic.name, partition.index, quorum) ||
       (may_miss_move_ && !can_serve(cluster::metadata_topic, 0, 1)) ||
       (partition.topic.write_quorum == 1 && has_restarted &&
        !can_serve(cluster::coordinator_topic, 0, 1)))

@@ -11,8 +11,8 @@ namespace {
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
     {"check",
-     "accepted delivery_after_loss endangered probe removed_tombstone replica share_pages "
-     "stop_refused "
+     "accepted delivery_after_loss endangered probe raised_quorum removed_tombstone replica "
+     "restored_quorum share_pages stop_refused "
      "stuck_client "
      "stuck_queue vote"},
     {"client",

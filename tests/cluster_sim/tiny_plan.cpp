@@ -85,7 +85,17 @@ constexpr Operation operations[] = {
      "event.cluster_upgraded"},
     {"rotate-key", 0, "encryption", "fault rotate_key fault", "", "step.rotate_key"},
     {"import", 1, "", "wait:1 fault import crash_again heal:3 fault", "", "step.import"},
-    {"routine", 4, "", "change_routinely", "", "step.change_routinely"}};
+    {"routine", 4, "", "change_routinely", "", "step.change_routinely"},
+    {"raise-quorum", 4, "quorum",
+     "crash|fill_disk|slow_disk|slow_disk grow set_quorum:3 heal_all aim "
+     "grow|shrink|move|move_away|cancel_moves|rebalance|drain_with_quorum set_quorum:2 fault "
+     "cut_link|pause|slow_link set_quorum:2 shrink|move_away:2 fault",
+     "event.partition_moving message.fetched message.timeout_now event.partition_moved",
+     "check.raised_quorum"},
+    {"restore-quorum", 3, "quorum",
+     "slow_disk|wait grow set_quorum:1 back_up|back_up|snapshot_disks|copy_directories restore "
+     "start_first:3 aim start_all:1 set_quorum:3 settle",
+     "restart.replica event.node_ready event.partition_moving", "check.restored_quorum"}};
 
 Words split(std::string_view text, char separator) {
   Words words;
@@ -131,6 +141,7 @@ class TinyPlanner {
     // Only an open transaction makes compaction, retention and a rebuild delicate.
     if ((has("compaction") || has("retention") || has("fragile")) && random_.one_in(2))
       switches_.emplace("transactions");
+    if (has("quorum") && random_.one_in(2)) switches_.emplace("transactions");
     const Features drawn = draw_long_plan(plan_.seed, {}).features;
     const int nodes = operation_.nodes != 0 ? operation_.nodes : random_.one_in(4) ? 1 : 3;
     node_ = pick_number(random_, 1, nodes);
@@ -162,6 +173,7 @@ class TinyPlanner {
     Topic topic{"t0", pick_number(random_, 1, 2), std::min(features_.nodes, 3)};
     const bool may_lose_copy = has("fragile") || has("archive");
     topic.write_quorum = random_.one_in(4) ? pick_number(random_, may_lose_copy ? 2 : 1, 3) : 2;
+    if (has("quorum")) topic.replicas = 1;
     topic.write_quorum = std::min(topic.write_quorum, topic.replicas);
     topic.is_compacted = has("compaction");
     topic.becomes_tiered = has("later-tiering");

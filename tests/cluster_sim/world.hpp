@@ -1,6 +1,8 @@
 // World: the machines of one run, and what is known of their data.
 #pragma once
 
+#include <algorithm>
+
 #include "cluster_sim/aim.hpp"
 #include "cluster_sim/causes.hpp"
 #include "cluster_sim/diagnoses.hpp"
@@ -49,6 +51,9 @@ struct World : Machines {
   fs::path copy_path(int node) const { return root / fmt::format("copy{}", node); }
   // The folder of a replica in a node's directory, or an empty path.
   fs::path folder_of(const fs::path& directory, PartitionId partition) const;
+  const Topic& topic_of(PartitionId partition) const {
+    return *std::ranges::find(topics, ledger.partitions()[partition].topic.name, &Topic::name);
+  }
   // Call it before a power cut.
   void lose_cache(Node& one);
   // After a failed sync, the log in that folder may have lost its cached records.
