@@ -148,6 +148,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   options.observer = std::make_shared<LogEvents>(
       std::move(on_rolled),
       settings_->write_caching ? weak_from_this() : std::weak_ptr<Partition>(), findings_);
+  options.epoch = CopyEpoch::next;  // they become leader epochs if the broker joins a cluster
   options.segment_bytes = settings_->segment_bytes;
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
