@@ -68,9 +68,9 @@ struct Journal::Impl final : detail::OpenJournal {
     VARVE_TRY_ASSIGN(const detail::Replayed replayed, detail::replay_journal(log, this));
     const std::uint64_t lease = replayed.lease;
     VARVE_TRY(detail::sync_before_release(store, log, lease));
-    VARVE_TRY_ASSIGN(
-        detail::Recovered recovered,
-        detail::recover_for_writing(log, options, store.may_resume(lease, log) ? lease : 0));
+    VARVE_TRY_ASSIGN(detail::Recovered recovered,
+                     detail::recover_for_writing(log, options, replayed,
+                                                 store.may_resume(lease, log) ? lease : 0));
     lock.mark_recovered();
     if (recovered.manifest.journal.lease == 0)
       detail::release_leases_of(store, log, lease, detail::MovedLease::release);

@@ -106,8 +106,8 @@ void derive_options(Options& options) {
 
 Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
                                 const Options& options) {
-  VARVE_TRY(replay_journal(storage, nullptr));
-  auto recovered = recover_for_writing(storage, options, 0);
+  VARVE_TRY_ASSIGN(const Replayed replayed, replay_journal(storage, nullptr));
+  auto recovered = recover_for_writing(storage, options, replayed, 0);
   if (recovered) lock.mark_recovered();
   return recovered;
 }

@@ -456,9 +456,30 @@ bool has_direct_io(int fd) noexcept {
   return type == ext4_type ? ext4_has_direct_io(fd) : type != zfs_type;
 }
 
+// Some kernels take such a block for one without a place on the disk. They fail every read of it with
+// EIO until it is written again. A bad sector has a place.
+ssize_t read_file(int fd, std::span<std::byte> out, off_t position) noexcept {
+  const ssize_t got = ::pread(fd, out.data(), out.size(), position);
+  if (got >= 0 || errno != EIO) return got;
+  const off_t end = std::min(position + static_cast<off_t>(out.size()), ::lseek(fd, 0, SEEK_END));
+  off_t first = end;
+  (void)visit_extents(fd, position, end, 0, [&](off_t begin, off_t /*end*/, std::uint32_t flags) {
+    if ((flags & FIEMAP_EXTENT_UNKNOWN) != 0) first = std::min(first, begin);
+    return 0;
+  });
+  errno = EIO;
+  if (first >= end) return -1;
+  if (first > position)
+    return ::pread(fd, out.data(), static_cast<std::size_t>(first - position), position);
+  // The next page may be in the cache, and await its first write-back.
+  const off_t blank = std::min(end, (position / 4096 + 1) * 4096) - position;
+  std::fill_n(out.data(), blank, std::byte{0});
+  return blank;
+}
+
 int blank_unwritten(int fd, std::span<std::byte> bytes, off_t position) noexcept {
   const auto blank = [&](off_t begin, off_t end, std::uint32_t flags) {
-    if ((flags & FIEMAP_EXTENT_UNWRITTEN) != 0)
+    if ((flags & (FIEMAP_EXTENT_UNWRITTEN | FIEMAP_EXTENT_UNKNOWN)) != 0)
       std::fill_n(bytes.data() + (begin - position), end - begin, std::byte{0});
     return 0;
   };

@@ -104,6 +104,9 @@ extern const int direct_io_flag;
 // encryption, ext4 accepts it and uses the cache all the same.
 bool has_direct_io(int fd) noexcept;
 
+// pread(2), but a block that was never stored reads as zeros also after its write-back has failed.
+ssize_t read_file(int fd, std::span<std::byte> out, off_t position) noexcept;
+
 // Writes the file's dirty pages, and zeroes those of `bytes`, which were read at `position`, whose
 // blocks are still marked as unwritten. Does nothing where the system cannot tell.
 int blank_unwritten(int fd, std::span<std::byte> bytes, off_t position) noexcept;

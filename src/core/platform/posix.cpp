@@ -181,6 +181,9 @@ bool can_detach_pages(int /*fd*/) noexcept { return false; }
 int detach_pages(int /*fd*/, off_t /*size*/) noexcept { return fail_with(EOPNOTSUPP); }
 
 bool has_direct_io(int /*fd*/) noexcept { return false; }
+ssize_t read_file(int fd, std::span<std::byte> out, off_t position) noexcept {
+  return ::pread(fd, out.data(), out.size(), position);
+}
 int blank_unwritten(int /*fd*/, std::span<std::byte> /*bytes*/, off_t /*position*/) noexcept {
   return 0;
 }

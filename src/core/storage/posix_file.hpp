@@ -112,9 +112,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   // nullopt: see errno.
   static std::optional<std::size_t> read_some(const Descriptor& fd, Position position,
                                               std::span<std::byte> out) noexcept {
-    const ssize_t got = retry([&] {
-      return ::pread(fd.get(), out.data(), out.size(), static_cast<off_t>(position.value));
-    });
+    const ssize_t got = retry(
+        [&] { return platform::read_file(fd.get(), out, static_cast<off_t>(position.value)); });
     if (got < 0) return std::nullopt;
     return static_cast<std::size_t>(got);
   }

@@ -56,7 +56,7 @@ Result<void> check_place(StorageBackend& storage, const Options& options);
 // caller holds the lock. The log gives up its journal's lease, unless it is an idle replica and that
 // lease is `resumable_lease`.
 Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
-                                      std::uint64_t resumable_lease);
+                                      const Replayed& replayed, std::uint64_t resumable_lease);
 
 // The same for reading only: changes nothing, and goes on in the face of damage.
 Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options,
@@ -488,6 +488,7 @@ inline void forget_deleted(Manifest& manifest, const Inventory& inventory) {
 }
 
 inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options,
+                                             const Replayed& replayed,
                                              std::uint64_t resumable_lease) {
   VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
   VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
@@ -507,6 +508,7 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   const SurveyFor purpose = is_marked ? SurveyFor::marked_replica : SurveyFor::writing;
   VARVE_TRY_ASSIGN(Survey found,
                    survey(storage, *manifest, std::move(inventory), options, purpose));
+  require_replayed(found, replayed);
   if (!found.lost.empty() && !found.bridged) return refusal(found);
   if (!found.torn.empty() && options.recovery == Recovery::fail_on_any_damage) {
     return Error(Errc::corrupt, describe(found.torn.front()) +
