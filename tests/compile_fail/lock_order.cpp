@@ -4,9 +4,9 @@
 void lock_both(varve::detail::StructureLocks& locks) {
 #ifdef WITH_BUG
   const varve::detail::MutexLock removal(locks.removal);
-  const varve::detail::MutexLock backup(locks.backup);
+  const varve::detail::MutexLock change(locks.change);
 #else
-  const varve::detail::MutexLock backup(locks.backup);
+  const varve::detail::MutexLock change(locks.change);
   const varve::detail::MutexLock removal(locks.removal);
 #endif
 }

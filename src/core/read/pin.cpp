@@ -13,7 +13,7 @@ Pin& Pin::operator=(Pin&&) noexcept = default;
 Pin::~Pin() = default;
 
 Offset Pin::offset() const noexcept {
-  if (!impl_->here()) return {impl_->place->offset};
+  if (!impl_->here()) return {*impl_->place};
   return {impl_->core->pins.offset(impl_->place)};
 }
 

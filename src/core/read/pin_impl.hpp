@@ -14,8 +14,8 @@ namespace varve::inline v0 {
 
 struct Pin::Impl {
   // The caller checks afterwards that the log still has the offset.
-  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset, bool is_snapshot = false)
-      : core(std::move(of)), place(core->pins.add({offset, is_snapshot})) {
+  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset)
+      : core(std::move(of)), place(core->pins.add(offset)) {
     core->locks.await_deletion();
   }
   Impl(const Impl&) = delete;

@@ -1,4 +1,4 @@
-// Pins: the offsets from which Pins, subscriptions and snapshots need the records.
+// Pins: the offsets from which Pins and subscriptions need the records.
 #pragma once
 
 #include <algorithm>
@@ -13,16 +13,12 @@ namespace varve::inline v0::detail {
 
 class Pins {
  public:
-  struct One {
-    std::uint64_t offset = 0;
-    bool is_snapshot = false;
-  };
-  using Place = std::list<One>::iterator;
+  using Place = std::list<std::uint64_t>::iterator;
 
   // See StructureLocks::await_deletion().
-  Place add(One one) {
+  Place add(std::uint64_t offset) {
     const std::lock_guard lock(mutex_);
-    return pins_.insert(pins_.end(), one);
+    return pins_.insert(pins_.end(), offset);
   }
   void remove(Place place) noexcept {
     const std::lock_guard lock(mutex_);
@@ -30,33 +26,28 @@ class Pins {
   }
   void move(Place place, std::uint64_t offset) noexcept {
     const std::lock_guard lock(mutex_);
-    place->offset = std::max(place->offset, offset);
+    *place = std::max(*place, offset);
   }
   std::uint64_t offset(Place place) const noexcept {
     const std::lock_guard lock(mutex_);
-    return place->offset;
+    return *place;
   }
 
   // Moves the pins above `end` to `end`.
   void lower_to(std::uint64_t end) noexcept {
     const std::lock_guard lock(mutex_);
-    for (One& one : pins_) one.offset = std::min(one.offset, end);
+    for (std::uint64_t& offset : pins_) offset = std::min(offset, end);
   }
 
-  // A change that waits for running snapshots leaves out their pins, which end a little later.
-  std::optional<Hold> lowest(bool with_snapshots = true) const noexcept {
+  std::optional<Hold> lowest() const noexcept {
     const std::lock_guard lock(mutex_);
-    std::optional<Hold> found;
-    for (const One& one : pins_) {
-      if (one.is_snapshot && !with_snapshots) continue;
-      if (!found || one.offset < found->offset) found = Hold{HoldKind::pin, one.offset};
-    }
-    return found;
+    if (pins_.empty()) return std::nullopt;
+    return Hold{HoldKind::pin, *std::min_element(pins_.begin(), pins_.end())};
   }
 
  private:
   mutable std::mutex mutex_;  // of the list; never held for long
-  std::list<One> pins_;
+  std::list<std::uint64_t> pins_;
 };
 
 }  // namespace varve::inline v0::detail

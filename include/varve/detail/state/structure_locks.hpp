@@ -15,10 +15,8 @@ namespace varve::inline v0::detail {
 struct StructureLocks {
   // A compaction pass, and any change that a running pass must not see.
   Mutex compaction;
-  // A snapshot links files, or a change replaces them.
-  Mutex backup VARVE_ACQUIRED_AFTER(compaction);
   // One change at a time, from reading the version until its files are in place. Also the named pins.
-  Mutex change VARVE_ACQUIRED_AFTER(backup);
+  Mutex change VARVE_ACQUIRED_AFTER(compaction);
   // Dropped files are deleted, or new segments may get their names.
   Mutex removal VARVE_ACQUIRED_AFTER(change);
   // From writing a manifest until its version is published.
