@@ -246,6 +246,8 @@ inline ReadBack read_back(const Log& log, const std::vector<OwnedRecord>* known 
       read.errors.resize(3);
       // At the log's end it is all right to say again and again why it does not go on.
       read.stuck = reader.next_offset() < log.end_offset();
+      if (reader.next_offset().value > expected)
+        read.skipped.push_back({{expected}, reader.next_offset()});
       expected = reader.next_offset().value;
       break;
     }

@@ -36,6 +36,15 @@ Result<std::uint64_t> offset_at(ByteSource& source, const SegmentFile& file,
   if (!frame.header_valid) return Errc::corrupt;
   return frame.header.base_offset;
 }
+// Readers meet other damage on their way to the end.
+std::optional<Damage> find_lost_end(const std::vector<Damage>& lost, std::uint64_t end) {
+  const auto found = std::ranges::find_if(lost, [&](const Damage& one) {
+    const auto segment = parse_segment_name(one.file);
+    return one.offsets.end.value > end || (segment && segment->value >= end);
+  });
+  return found == lost.end() ? std::nullopt : std::optional(*found);
+}
+
 }  // namespace
 
 Epoch Follower::epoch() const {
@@ -119,6 +128,7 @@ Result<void> Follower::adopt(Recovered recovered) {
   publish_marks();
   generation_ = manifest.generation;
   if (manifest.journal.lease != lease_) journal_damage_.reset();
+  lost_end_ = find_lost_end(recovered.report.lost, end_.next_offset);
   return {};
 }
 
@@ -179,12 +189,14 @@ Result<void> Follower::refresh_structure() {
 Result<void> Follower::refresh_end() {
   const std::lock_guard lock(mutex_);
   // A replica that was idle keeps its lease when it is recovered.
-  if (journal_damage_ && core_.storage->has_running_writer()) {
+  if ((journal_damage_ || lost_end_) && core_.storage->has_running_writer()) {
     reloaded_ = {};
     journal_damage_.reset();
+    lost_end_.reset();
   }
   VARVE_TRY(catch_up());
   if (journal_damage_) return journal_refusal(*journal_damage_);
+  if (lost_end_) return to_error(*lost_end_);
   return {};
 }
 

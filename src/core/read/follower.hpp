@@ -74,6 +74,7 @@ class Follower final : public Refresher {
   bool replaced_ = false;              // the files are no longer those of the log that was opened
   const std::uint64_t lease_;          // when it was opened
   std::optional<Damage> journal_damage_;  // until the log no longer needs that lease
+  std::optional<Damage> lost_end_;        // hides records after the end
   std::uint32_t epoch_ = 0;
   LogEnd end_{};
   std::uint64_t durable_position_ = 0;

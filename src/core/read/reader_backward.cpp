@@ -115,8 +115,9 @@ Result<void> Reader::Impl::see_top() {
   acknowledge_truncations();
   const std::uint64_t end = visible_end();
   // The newest records may be missing. After damage, the others are still to be read.
-  if (back.top <= end) refreshed = {};
-  if (!refreshed && refreshed.error() != Errc::corrupt) return refreshed;
+  const bool is_damaged = !refreshed && refreshed.error() == Errc::corrupt;
+  if (back.top < end || (back.top == end && !is_damaged)) refreshed = {};
+  if (!refreshed && !is_damaged) return refreshed;
   back.top = std::min(back.top, end);
   back.is_visible = true;
   return refreshed;
