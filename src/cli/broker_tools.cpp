@@ -152,6 +152,8 @@ std::optional<Exit> salvage_if_broker(const SalvageCommand& command) {
     }
     for (const Damage& lost : report.lost)
       output.line("lost      " + folder + ": " + to_text(lost));
+    for (const Damage& one : report.uncertain)
+      output.line("uncertain " + folder + ": " + to_text(one));
     for (const std::string& file : report.copies)
       output.line(fmt::format("copied    {}/{}", folder, file));
     output.line(fmt::format("salvaged  {}: {} records kept", folder, report.records_kept));

@@ -21,6 +21,7 @@ void print(const SalvageReport& report, Output& output) {
     return;
   }
   for (const Damage& lost : report.lost) output.line("lost      " + to_text(lost));
+  for (const Damage& one : report.uncertain) output.line("uncertain " + to_text(one));
   for (const std::string& file : report.copies) output.line("copied    " + file);
   output.line(fmt::format("salvaged  {} records kept", report.records_kept));
 }

@@ -30,8 +30,8 @@ enum class FileRole : std::uint8_t {
 };
 
 inline FileRole role_of(std::string_view name) {
-  for (const char* small :
-       {"LOCK", "MANIFEST", "MANIFEST.2", "PINS", "VALUES", "READERS", "REPLICA", ".stamp"})
+  for (const char* small : {"LOCK", "MANIFEST", "MANIFEST.2", "PINS", "VALUES", "READERS",
+                            "REPLICA", "START", ".stamp"})
     if (name == small) return FileRole::small;
   if (name == "spare.log" || name == "CHECKPOINT.spare") return FileRole::reserve;
   // An unfinished pin may be another process's, so it stays until its name is created again.

@@ -9,5 +9,7 @@ target_sources(
   metrics.cpp
   prometheus.cpp
   salvage.cpp
+  salvage_facts.cpp
+  salvage_readers.cpp
   snapshot.cpp
   snapshot_head.cpp)

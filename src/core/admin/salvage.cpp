@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "admin/salvage_facts.hpp"
+#include "admin/salvage_readers.hpp"
 #include "maintenance/reader_pins.hpp"
 #include "maintenance/value_file.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -77,8 +79,9 @@ class Salvager {
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     if (journaled.damage()) found_.damage.push_back(*journaled.damage());
-    VARVE_TRY(set_aside_small_files());
     VARVE_TRY(choose_checkpoint());
+    if (found_.manifest_rebuilt) VARVE_TRY(recover_facts());
+    VARVE_TRY(set_aside_small_files());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
         if (report_.needed)
@@ -94,6 +97,39 @@ class Salvager {
     return replace_damaged();
   }
 
+  Result<void> recover_facts() {
+    Manifest& manifest = found_.manifest;
+    if (manifest.log == LogId()) {
+      manifest.log = {random_bits(nullptr), random_bits(nullptr)};
+      report_.uncertain.push_back(
+          file_damage(manifest_name, "no file has the id of the log, so it gets a new one"));
+    }
+    VARVE_TRY_ASSIGN(facts_, rebuild_facts(storage_, found_));
+    manifest.start_offset = facts_.start_offset;
+    if (found_.segments.empty()) {  // it gets the gap between a checkpoint and the end, if any
+      SegmentMeta& meta = found_.segments.emplace_back().meta;
+      meta.base_offset = meta.end_offset = facts_.start_offset;
+    }
+    return {};
+  }
+
+  // Reports the records that only other files prove, and an end that nothing proves.
+  void report_end() {
+    if (found_.segments.empty()) return;
+    const ExaminedSegment& last = found_.segments.back();
+    const std::uint64_t known =
+        std::max({last.meta.base_offset, last.meta.end_offset, last.scan.far_end.next_offset});
+    const Offset end{end_offset_of(found_.segments.size() - 1)};
+    const auto reaches_end = [&](const Damage& one) { return one.offsets.end >= end; };
+    if (known < end.value && std::ranges::none_of(report_.lost, reaches_end))
+      report_.lost.push_back(
+          {last.name(), {}, {}, {{known}, end}, "other files show that the log had these records"});
+    if (!found_.manifest_rebuilt && !last.header && !last.extent_known)
+      report_.uncertain.push_back(
+          file_damage(last.name(), "its end is unknown; new records get the offsets from " +
+                                       std::to_string(end.value) + " on, which it may have had"));
+  }
+
   // Continues without the pins and values that are damaged or missing.
   Result<void> set_aside_small_files() {
     Manifest& manifest = found_.manifest;
@@ -104,7 +140,7 @@ class Salvager {
     report_.needed = true;
     for (const Damage& one : damage) {
       report_.lost.push_back(one);
-      if (auto moved = move_aside(one.file); !moved && !is_missing(moved.error())) return moved;
+      VARVE_TRY(set_aside(one.file));
     }
     VARVE_TRY(storage_.sync_names());
     // The examination may have changed its copy of the manifest.
@@ -114,6 +150,19 @@ class Salvager {
     VARVE_TRY(commit_manifest(storage_, *stored));
     manifest.generation = stored->generation;
     return {};
+  }
+
+  // A reader keeps its name if that is known. As a new one, it might start at the end.
+  Result<void> set_aside(const std::string& file) {
+    VARVE_TRY_ASSIGN(const auto reader, name_of_damaged_reader(storage_, file));
+    if (!reader) {
+      auto moved = move_aside(file);
+      return moved || is_missing(moved.error()) ? Result<void>() : moved;
+    }
+    VARVE_TRY(copy(file));
+    VARVE_TRY(storage_.sync_names());
+    made_.pop_back();  // the original changes now
+    return restart_reader(storage_, *reader, found_.manifest, report_.uncertain);
   }
 
   // Returns whether the manifest has changed.
@@ -152,6 +201,7 @@ class Salvager {
     for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
     list_small_files(found_.manifest);
+    VARVE_TRY_ASSIGN(const PinList positions, positions_under(storage_, found_.manifest));
     for (const auto name : {manifest_name, manifest_second_name, manifest_spare_name})
       if (found_.manifest_rebuilt && storage_.stat(name)) VARVE_TRY(copy(std::string(name)));
     for (std::size_t i = 0; i < found_.segments.size(); ++i) {
@@ -160,6 +210,12 @@ class Salvager {
       time_ms_ = std::max(time_ms_, scan.far_end.append_time_ms);
       epoch_ = std::max(epoch_, scan.epoch);
     }
+    report_end();
+    complete_manifest();
+    VARVE_TRY(drop_checkpoint_below_start());
+    if (found_.manifest_rebuilt) apply_rebuilt_facts(facts_, found_.manifest, report_.uncertain);
+    begin_epoch();
+    VARVE_TRY(report_moved_positions(storage_, positions, found_.manifest, report_.uncertain));
     return commit();
   }
 
@@ -298,7 +354,7 @@ class Salvager {
       return was_dropped || was_shortened ? after.meta.base_offset
                                           : std::max(end, after.meta.base_offset);
     }
-    return std::max(end, found_.manifest.least_end_offset());
+    return std::max({end, found_.manifest.least_end_offset(), facts_.issued_end});
   }
 
   // Keeps a segment as it is if nothing of it is damaged, else rewrites it; what holds no record
@@ -402,48 +458,61 @@ class Salvager {
     return static_cast<std::uint32_t>(wanted);
   }
 
-  // Copies and new files first, then their names, then the manifest that makes them count; the
-  // names that it speaks of come after it, and are seen to by whoever finds it.
-  Result<void> commit() {
-    VARVE_TRY(storage_.sync_names());
+  // Makes the manifest that of a closed, unreplicated log with the segments that were kept.
+  void complete_manifest() {
     Manifest& manifest = found_.manifest;
     // Frames tell when their first records came. A log that was closed knows when the last one did.
     if (!manifest.clean) time_ms_ = std::max(time_ms_, now_ms(nullptr, Precision::exact));
-    if (found_.manifest_rebuilt) {
-      const auto is_encrypted = [](const auto& one) { return one.scan.compressed.any_encrypted; };
-      manifest.encrypted = std::ranges::any_of(found_.segments, is_encrypted) ||
-                           (manifest.checkpoint && manifest.checkpoint->is_encrypted());
-    }
+    manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
     manifest.segments = kept_;
     manifest.dropped.insert(manifest.dropped.end(), dropped_.begin(), dropped_.end());
     manifest.clean = true;
     manifest.salvaging = true;
     manifest.journal = {};
-    manifest.cleaned_offset = 0;  // what superseded a record may be lost
+    // What superseded a record may be lost, but what compaction has removed stays removed.
+    manifest.compared_offset = std::max({manifest.compared_offset, manifest.cleaned_offset,
+                                         manifest.has_prefix() ? manifest.prefix_offset : 0});
+    manifest.cleaned_offset = 0;
     ++manifest.generation;
     manifest.next_segment_id = next_id_;
     if (!kept_.empty()) {
       manifest.end_after_last();
-      if (found_.manifest_rebuilt) manifest.start_offset = kept_.front().base_offset;
+      if (found_.manifest_rebuilt)
+        manifest.start_offset = std::max(manifest.start_offset, kept_.front().base_offset);
     } else {
       // Without a manifest, only the file names show which offsets were used already.
-      if (found_.manifest_rebuilt && !found_.segments.empty())
-        manifest.start_offset = found_.segments.back().meta.base_offset;
+      if (found_.manifest_rebuilt) manifest.start_offset = found_.segments.back().meta.base_offset;
       if (manifest.checkpoint) manifest.start_offset = manifest.checkpoint->offset;
       manifest.next_offset = std::max(manifest.next_offset, manifest.start_offset);
     }
-    // Its records may have been in files that were set aside, and are reported as lost.
-    if (manifest.checkpoint && manifest.checkpoint->offset < manifest.start_offset) {
-      VARVE_TRY(move_aside(manifest.checkpoint->name()));
-      report_.lost.push_back(
-          file_damage(manifest.checkpoint->name(), "the records after the checkpoint are lost"));
-      manifest.checkpoint.reset();
-    }
-    manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
-    manifest.begin_epoch(std::max(manifest.epoch(), epoch_) + 1, manifest.next_offset);
     // Later epochs may have been used: by records that are lost with the manifest, or by the group.
     manifest.is_copy = manifest.is_copy || found_.manifest_rebuilt || manifest.replicated;
     manifest.replicated = manifest.truncating = false;  // its replicas have what this one lost
+  }
+
+  // Its records may have been in files that were set aside, and are reported as lost.
+  Result<void> drop_checkpoint_below_start() {
+    auto& checkpoint = found_.manifest.checkpoint;
+    if (!checkpoint || checkpoint->offset >= found_.manifest.start_offset) return {};
+    VARVE_TRY(move_aside(checkpoint->name()));
+    report_.lost.push_back(
+        file_damage(checkpoint->name(), "the records after the checkpoint are lost"));
+    checkpoint.reset();
+    return {};
+  }
+
+  // It is later than that of every reader, so it moves back those beyond the end.
+  void begin_epoch() {
+    Manifest& manifest = found_.manifest;
+    const std::uint32_t last = std::max({manifest.epoch(), epoch_, facts_.last_epoch});
+    manifest.begin_epoch(last + 1, manifest.next_offset);
+  }
+
+  // Copies and new files first, then their names, then the manifest that makes them count; the
+  // names that it speaks of come after it, and are seen to by whoever finds it.
+  Result<void> commit() {
+    VARVE_TRY(storage_.sync_names());
+    Manifest& manifest = found_.manifest;
     auto stored = store_manifest(storage_, manifest);
     // From now on what was made belongs to the log; perhaps also after an error.
     if (stored || !is_transient(stored.error())) made_.clear();
@@ -454,6 +523,7 @@ class Salvager {
   StorageBackend& storage_;
   ExamineOptions options_{};
   Examination found_{};
+  RebuiltFacts facts_{};  // if the manifest is lost
   SalvageReport report_{};
   std::vector<SegmentMeta> kept_{};
   std::vector<DroppedSegment> dropped_{};

@@ -12,5 +12,6 @@ target_sources(
   sealer.cpp
   segment_ages.cpp
   segment_prefix.cpp
+  start_file.cpp
   value_codec.cpp
   value_file.cpp)

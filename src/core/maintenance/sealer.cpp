@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "maintenance/start_file.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/version/edits.hpp"
@@ -163,6 +164,8 @@ Result<void> Sealer::retire(bool all_sealed, NamedPins& pins) {
   const MutexLock lock(versions_.locks.change);  // any commit in between would remove the mark
   auto closed = all_sealed ? mark_clean() : Result<void>();
   if (closed) closed = pins.rewrite_if_deleted(lock);
+  if (closed && core_.current.facts()->start_offset != 0 && !versions_.is_retired())
+    (void)guarded([&] { (void)store_start_hint(*core_.storage, versions_.current()->manifest()); });
   versions_.retire();
   return closed;
 }

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -14,7 +13,6 @@
 
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
@@ -22,6 +20,7 @@
 #include "varve/detail/recovery/examination.hpp"
 #include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/recovery/listing.hpp"
+#include "varve/detail/recovery/log_id_search.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/segment/segment_scan.hpp"
@@ -120,7 +119,10 @@ class Examiner {
 
   // Every segment there is or ought to be, in order.
   Result<void> collect() {
-    if (found_.manifest_rebuilt) VARVE_TRY(adopt_log_id());
+    if (found_.manifest_rebuilt) {
+      VARVE_TRY_ASSIGN(const auto log, LogIdSearch::run(storage_));
+      found_.manifest.log = log.value_or(LogId());
+    }
     VARVE_TRY_ASSIGN(const auto segments,
                      list_segments(storage_, found_.manifest, found_.inventory));
     for (const ScannedSegment& one : segments) {
@@ -182,27 +184,6 @@ class Examiner {
                                 "the end marker after the last frame is missing"});
     }
     return found == CleanEnd::more;
-  }
-
-  // Without a manifest the log is whatever most of the segments belong to.
-  Result<void> adopt_log_id() {
-    std::map<std::pair<std::uint64_t, std::uint64_t>, std::size_t> votes;
-    for (const Inventory::File& file : found_.inventory.segments) {
-      auto opened = storage_.open(segment_name({file.base_offset}), OpenMode::read);
-      if (!opened) return opened.error();
-      std::array<std::byte, segment_header_bytes> block{};
-      VARVE_TRY_ASSIGN(const std::size_t size, (*opened)->read_at({0}, block));
-      const auto header = parse_segment_header(Bytes{block}.first(size), "");
-      if (header) ++votes[{header->log.low, header->log.high}];
-    }
-    for (const std::string& name : found_.inventory.checkpoints)
-      if (const auto file = CheckpointFile::open_unlisted(storage_, name))
-        ++votes[{file->header().log.low, file->header().log.high}];
-    const auto most =
-        std::max_element(votes.begin(), votes.end(),
-                         [](const auto& a, const auto& b) { return a.second < b.second; });
-    if (most != votes.end()) found_.manifest.log = {most->first.first, most->first.second};
-    return {};
   }
 
   // Looks whether the file is the segment that it should be.
