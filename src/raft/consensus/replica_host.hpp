@@ -88,6 +88,8 @@ class ReplicaHost {
   // The least term for the first election after a replica was opened, at most clock_term_max. A
   // floor that rises with time keeps terms from repeating after all replicas were restored.
   virtual std::uint64_t term_floor() { return 0; }
+  // Whether it also applies to a group's very first election, since the group may be founded again.
+  virtual bool floors_first_term() { return false; }
 
   // Called before the log is emptied, or replaced by an image, on a thread that may block. Its
   // records below `committed` are committed. Those below `end` may be, and the source may have

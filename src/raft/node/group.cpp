@@ -45,6 +45,8 @@ Result<void> Group::start(ReplicaLog& log) {
   // Here, for the node's other logs must not wait until this one is read.
   auto replica = origin_.open_replica(log, std::move(settings));
   if (!replica) return replica.error();
+  opened_term_ = (*replica)->term();
+  last_append_ = log.end().time;
   writes_.emplace(core_.shared->writers);
   reads_.emplace(core_.shared->readers);
   core_.replica_log = &log;
@@ -195,8 +197,13 @@ std::uint64_t Group::term_floor() {
   detail::ClockReading now = detail::read_system_clock();
   if (const std::int64_t agreed_ms = core_.shared->boot_ms; agreed_ms != 0) now.boot_ms = agreed_ms;
   const Timestamp date{milliseconds(now.wall_ms())};
-  const auto since = duration_cast<seconds>(date - sys_days(year(2026) / 1 / 1));
-  const auto floor = static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
+  const auto seconds_since = [&](Timestamp then) {
+    return then < date ? static_cast<std::uint64_t>((date - then) / seconds(1)) : 0;
+  };
+  std::uint64_t floor = seconds_since(sys_days(year(2026) / 1 / 1));
+  // An imported log's terms can be far ahead of that. They rise by the time that it stood still.
+  if (floor < opened_term_ && floors_first_term() && last_append_ > Timestamp())
+    floor = opened_term_ + seconds_since(last_append_);
   return floor <= clock_term_max ? floor : 0;
 }
 

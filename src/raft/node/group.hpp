@@ -107,6 +107,7 @@ class Group final : public Replicator, public ReplicaHost {
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;
+  bool floors_first_term() override { return !core_.shared->has_group_ids; }
   void before_overwrite(const ReplicaLog& log, std::uint64_t index) override;
   Result<void> before_reset(Offset committed, Offset end) override {
     return hooks_.before_reset ? hooks_.before_reset(committed, end) : Result<void>();
@@ -178,6 +179,8 @@ class Group final : public Replicator, public ReplicaHost {
   std::uint64_t stored_term_ = 0;     // of the last store()
   std::uint64_t unstored_bytes_ = 0;  // as Budgets has counted them
   std::size_t tick_place_ = 0;
+  std::uint64_t opened_term_ = 0;
+  Timestamp last_append_{};  // when the replica was opened
   ElectionTimer election_timer_;
   std::optional<std::uint64_t> scrub_turn_;
   bool catch_up_refused_ = false;  // during the current message

@@ -115,6 +115,11 @@ void NodeControl::observe_epoch(std::string log, Epoch epoch) const {
   });
 }
 
+void NodeControl::defer_clock_epochs() const {
+  shared_->clock_epochs = false;
+  shared_->has_group_ids = true;
+}
+
 void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }
 
 void NodeControl::set_boot_time(std::int64_t boot_ms) const { shared_->boot_ms = boot_ms; }

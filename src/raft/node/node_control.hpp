@@ -135,8 +135,11 @@ class VARVE_EXPORT NodeControl {
   using Listener = std::function<void(const std::string& log, const Replication& state)>;
   void watch(Listener listener) const;
 
-  // From now on, a group that elects its first leader after a start takes the epoch from the clock,
-  // so that epochs do not repeat after a restore.
+  // A group that elects its first leader after a start takes the epoch from the clock, so that
+  // epochs do not repeat after a restore. The first call suspends that until the second, for a host
+  // that must first agree on the time. Such a host gives each group that it founds an id, so their
+  // first elections never use the clock.
+  void defer_clock_epochs() const;
   void use_clock_epochs() const;
   // Those epochs then follow this date plus detail::uptime_ms(), instead of the system's clock.
   void set_boot_time(std::int64_t boot_ms) const;

@@ -101,7 +101,8 @@ struct Shared {
   Caller caller{io, mesh.dialer(), mesh.troubles()};
   CallHandler handler;
   NodeControl::Listener listener;
-  std::atomic<bool> clock_epochs{false};   // any thread
+  std::atomic<bool> clock_epochs{true};    // any thread
+  std::atomic<bool> has_group_ids{false};  // any thread; see NodeControl::defer_clock_epochs
   std::atomic<std::int64_t> boot_ms{0};    // any thread; 0: not set
   std::atomic<bool> skips_records{false};  // any thread
 

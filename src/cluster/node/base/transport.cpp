@@ -52,6 +52,7 @@ Result<void> Transport::start(const Options& options, const stream::BrokerOption
   if (!node) return rename_options(node.error());
   address_ = node->address();
   control_.emplace(*node);
+  control_->defer_clock_epochs();
   // Partitions are trimmed by retention, and tables repeat their state in their logs.
   control_->expect_skipped_records();
   control_->set_batch_hooks({&stream::TaskGroup::defer, &run_turn_as_group});

@@ -156,9 +156,9 @@ void GuardedEngine::receive(const Member& from, const RequestVote& message) {
   if (server != nullptr) server->role = real_role;
 }
 
-// A group that has never had a leader has no earlier terms to avoid. 0: there is nothing to skip.
+// 0: there is nothing to skip.
 std::uint64_t GuardedEngine::pending_floor() const {
-  if (knew_leader_ || tail_.last().term <= 1) return 0;
+  if (knew_leader_ || (tail_.last().term <= 1 && !context_.host.floors_first_term())) return 0;
   const std::uint64_t floor = std::min(context_.host.term_floor(), clock_term_max);
   return floor > term() ? floor : 0;
 }
