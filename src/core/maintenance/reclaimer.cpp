@@ -197,6 +197,7 @@ Result<void> Reclaimer::erase_tails(std::uint64_t end_offset_min) {
 Result<void> Reclaimer::erase_tail(const SegmentMeta& segment) {
   const std::lock_guard freeing(freeing_);
   if (is_closed_) return Errc::closed;
+  if (!space_.has_tail_at(segment.end_offset)) return {};  // another thread was faster
   StorageBackend& storage = *core_.storage;
   const std::string copy = free_name(~segment.id);  // opening deletes it
   auto erased = copy_without_tail(storage, segment, core_.log, copy);
