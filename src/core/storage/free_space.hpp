@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 
+#include "platform/platform.hpp"
 #include "storage/posix.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/result.hpp"
@@ -36,6 +37,14 @@ inline Result<void> require_free(const Directory& directory, std::uint64_t bytes
       {Errc::no_space, path + ": the copy-on-write file system has " + std::to_string(available) +
                            " bytes free and " + std::to_string(bytes) + " are needed"},
       "; free disk space or run `varve trim`");
+}
+
+// After a file has grown. btrfs counts new blocks only at its next commit, and near the end of the
+// space require_free() needs the true figure.
+inline void count_growth(const Directory& directory, const std::string& path) {
+  constexpr std::uint64_t nearly_full_bytes = 64U << 20U;
+  if (!require_free(directory, nearly_full_bytes, path))
+    (void)platform::sync_file_system(directory.fd.get());
 }
 
 // Returns Errc::no_space if the file clearly cannot get the blocks for `size` bytes. fallocate would

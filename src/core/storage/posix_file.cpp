@@ -323,6 +323,7 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
     done = unsupported ? fill({*before}, {size}, "allocate")
                        : Result<void>(failure(path_, "allocate"));
   }
+  if (done && size > *before) count_growth(*directory_, path_);
   // Half a reservation is of no use, but it would keep the room from everybody else.
   if (!done && size > *before) {
     static_cast<void>(retry([&] { return ::ftruncate(fd_.get(), static_cast<off_t>(*before)); }));
