@@ -287,7 +287,7 @@ TEST_CASE("read only: what is known to be durable stays so", "[log][read_only]")
   CHECK(log.durable_offset() >= durable);
 }
 
-TEST_CASE("read only: a last segment without a header is the end, not an error for ever",
+TEST_CASE("read only: a last segment without a header is damage once, and then a failure",
           "[log][read_only]") {
   Files files = make_crashed_log({.durable = 400}).files;
   const std::string last = segment_names(files).back();
@@ -296,18 +296,11 @@ TEST_CASE("read only: a last segment without a header is the end, not an error f
   CHECK(!log.recovery().lost.empty());
   Reader reader = log.reader({0});
   std::uint64_t records = 0;
-  int errors = 0;
-  for (;;) {
-    const auto record = reader.next();
-    if (!record.has_value()) {
-      REQUIRE(++errors < 5);
-      continue;
-    }
-    if (!*record) break;
-    ++records;
-  }
+  for (const RecordView& record : reader) records = record.offset.value + 1;
   CHECK(records == detail::parse_segment_name(last)->value);
-  CHECK(reader.wait(std::chrono::milliseconds(0)).value() == false);
+  CHECK(fails_with(reader.status(), Errc::corrupt, {last}));
+  // A program that skips damage does not loop for ever.
+  CHECK(fails_with(reader.next(), Errc::failed, {last}));
 }
 
 TEST_CASE("read only: what no flush took is not durable, and what was truncated was",
