@@ -117,6 +117,8 @@ std::optional<Exit> verify_if_broker(const LookCommand& command) {
       output.line(json.dump(-1, ' ', false, Json::error_handler_t::replace));
       continue;
     }
+    for (const Damage& one : report.repairable)
+      output.line(fmt::format("repair    {}/{}; the next writer repairs it", folder, to_text(one)));
     for (const Damage& one : report.damage)
       output.line("damaged   " + folder + ": " + to_text(one));
     for (const Damage& one : report.torn) output.line("torn      " + folder + ": " + to_text(one));

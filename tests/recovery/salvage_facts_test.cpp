@@ -192,6 +192,15 @@ TEST_CASE("salvage: a drained log continues after the offsets that any file prov
   CHECK(append_text(log, "next").value() == Offset{10});
 }
 
+TEST_CASE("salvage: one lost copy of the manifest is repaired", "[recovery][salvage]") {
+  Files files = closed_log_with(write_all_parts);
+  files.erase(GENERATE("MANIFEST", "MANIFEST.2"));
+  const auto storage = memory_with(files);
+  const SalvageReport report = salvage(*storage).value();
+  CHECK((report.lost.empty() && says(report, "repaired from the other copy")));
+  CHECK(verify(*storage).value().repairable.empty());
+}
+
 TEST_CASE("salvage: a drained log stays encrypted", "[recovery][salvage]") {
   Options options = small_log();
   options.cipher = toy_cipher({12});

@@ -83,6 +83,7 @@ class Salvager {
     if (found_.manifest_rebuilt) VARVE_TRY(recover_facts());
     VARVE_TRY(set_aside_small_files());
     if (found_.intact()) {
+      VARVE_TRY(repair_manifest_copy());
       for (const ExaminedSegment& segment : found_.segments)
         if (report_.needed)
           report_.records_kept += segment.scan.records + segment.scan.records_after;
@@ -95,6 +96,20 @@ class Salvager {
     for (const ExaminedSegment& segment : found_.segments)
       next_id_ = next_id_after(next_id_, segment.meta.id);
     return replace_damaged();
+  }
+
+  // As the next writer would.
+  Result<void> repair_manifest_copy() {
+    VARVE_TRY_ASSIGN(const auto files, read_manifest_files(storage_));
+    const auto damage = files.damaged_copy();
+    auto stored = damage ? load_manifest(storage_).value_or(std::nullopt) : std::nullopt;
+    if (!stored) return {};
+    report_.needed = true;
+    report_.uncertain.push_back(file_damage(
+        damage->file,
+        damage->what + "; repaired from the other copy, which after a power loss may be older"));
+    ++stored->generation;
+    return commit_manifest(storage_, *stored);
   }
 
   Result<void> recover_facts() {
