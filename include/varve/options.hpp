@@ -58,9 +58,6 @@ struct Retention {
   // segment, this time after the log was opened again.
   std::chrono::milliseconds age{0};
 
-  // Has no effect: a Pin lasts while it lives. For a pin that expires, see PinOptions.
-  std::chrono::milliseconds pin_age{0};
-
   // `age` counts from the greatest timestamp of a segment's records instead, unless that is
   // negative. So old records are removed within seconds of their append, and a timestamp in the
   // future holds back its segment and all later ones.
