@@ -13,7 +13,6 @@
 #include "varve/compression.hpp"
 #include "varve/detail/base/attach.hpp"
 #include "varve/environment.hpp"
-#include "varve/hook.hpp"
 #include "varve/logger.hpp"
 #include "varve/observer.hpp"
 #include "varve/types.hpp"
@@ -114,12 +113,12 @@ struct Compaction {
   // Only segments that end at or before the returned offset are compacted, and only their records
   // supersede others. Called before each pass, and every second while it holds segments back.
   // Empty: no limit.
-  Hook<Offset(), offset_max> limit{};
+  std::function<Offset()> limit{};
 
   // Called with each batch that is stored with a codec and still has all its records, possibly
   // several times. If it returns true, the whole batch is removed and its records supersede none.
   // The result for a batch below `limit` must never change.
-  Hook<bool(const BatchView&), false> discard{};
+  std::function<bool(const BatchView&)> discard{};
 
   // Records without a key are removed. A log has them if it was not always compacted.
   bool remove_keyless = false;
@@ -130,7 +129,7 @@ struct Compaction {
 
   // Called before each pass, which then owns the result. Empty or null: a batch from Log::submit
   // that loses records is stored in the log's own encoding.
-  Hook<std::shared_ptr<BatchCompactor>(), nullptr> batches{};
+  std::function<std::shared_ptr<BatchCompactor>()> batches{};
 
   detail::Attach attach = detail::attach_compaction;  // no setting: leave it as it is
 };

@@ -33,7 +33,7 @@ class FrameJudge {
         cipher_(cipher),
         now_ms_(time.now_ms),
         expiry_ms_(time.expiry_ms),
-        batches_(how.batches(), codecs) {}
+        batches_(how.batches ? how.batches() : nullptr, codecs) {}
 
   BatchPass& batches() noexcept { return batches_; }
 
