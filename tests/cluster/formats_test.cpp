@@ -140,7 +140,7 @@ TEST_CASE("cluster: a node's report and the check of a stop keep their encoding"
   all["ask"] = text(encode_request({{}, message::AskReport{true}}));
   all["report"] = text(encode_response(Response<NodeReport>{{}, report}));
   all["check"] = text(encode_request({{}, message::CheckStop{2, true}}));
-  all["verdict"] = text(encode_response(Response<StopExplanation>{{}, {{{partition}, {}}, {"g"}}}));
+  all["verdict"] = text(encode_response(Response<StopExplanation>{{}, {{partition}, {}, {"g"}}}));
   check_golden(all, "reports_v1.txt");
 }
 

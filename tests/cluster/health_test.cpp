@@ -34,7 +34,7 @@ TEST_CASE("health: a node can stop if its partitions keep their quorums", "[heal
     return explain_stop_of(node, {partition}, reports).causes;
   };
   const auto verdict = [&](std::int32_t node) -> std::string {
-    const StopCheck check = explain_stop_of(node, {partition}, reports).check;
+    const StopExplanation check = explain_stop_of(node, {partition}, reports);
     return !check.blocking.empty() ? "wait" : check.unprotected.empty() ? "stop" : "unprotected";
   };
   CHECK(verdict(1) == "stop");
@@ -98,11 +98,11 @@ TEST_CASE("health: a node that has just stopped does not count for another's sto
   cluster.start();
   cluster.settle();
   const Admin admin(cluster[1]);
-  REQUIRE(comes_true([&] { return admin.check_stop(2).value().blocking.empty(); }));
-  CHECK(admin.check_stop(9).error() == stream::Errc::broker_id_not_registered);
+  REQUIRE(comes_true([&] { return admin.explain_stop(2).value().blocking.empty(); }));
+  CHECK(admin.explain_stop(9).error() == stream::Errc::broker_id_not_registered);
   cluster.stop(3);
   const StopExplanation explained = admin.explain_stop(2).value();
-  CHECK(explained.check.blocking.size() == 2);
+  CHECK(explained.blocking.size() == 2);
   CHECK_THAT(explained.causes.at(0), Catch::StartsWith("node 3 "));
 }
 
@@ -113,7 +113,7 @@ TEST_CASE("health: of two nodes that reserve their stops, only one may stop", "[
   const Admin admin(cluster[1]);
   const auto reserves = [&](std::int32_t node) {
     const auto verdict = admin.reserve_stop(node);
-    return verdict && verdict->check.blocking.empty();
+    return verdict && verdict->blocking.empty();
   };
   std::array<bool, 2> may_stop{};
   REQUIRE(comes_true([&] {
@@ -124,7 +124,7 @@ TEST_CASE("health: of two nodes that reserve their stops, only one may stop", "[
     return may_stop[0] || may_stop[1];
   }));
   CHECK(may_stop[0] != may_stop[1]);
-  CHECK_FALSE(admin.check_stop(3).value().blocking.empty());
+  CHECK_FALSE(admin.explain_stop(3).value().blocking.empty());
 }
 
 TEST_CASE("health: a replica of the coordinator that cannot be opened is a finding", "[health]") {

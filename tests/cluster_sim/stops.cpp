@@ -1,4 +1,4 @@
-// Stops a node if Admin::check_stop allows it, and checks that this stops no partition.
+// Stops a node if Admin::explain_stop allows it, and checks that this stops no partition.
 #include "cluster_sim/actions.hpp"
 #include "simos/network.hpp"
 #include "stream/api/service.hpp"
@@ -52,15 +52,15 @@ bool has_hidden_damage(Scene& scene) {
   return !disk.has_failed && !disk.fails_reads;
 }
 
-std::optional<cluster::StopCheck> ask_any_node(Scene& scene) {
+std::optional<cluster::StopExplanation> ask_any_node(Scene& scene) {
   Node& asked = scene.world.node(pick_number(scene.random, 1, scene.world.features.nodes));
-  std::optional<cluster::StopCheck> check;
+  std::optional<cluster::StopExplanation> check;
   if (!asked.answers()) return check;
   asked.call([&](stream::Broker& broker) {
     const cluster::Admin admin(broker);
     const std::int32_t id = scene.node.id;
     if (auto found = scene.random.one_in(2) ? admin.reserve_stop(id) : admin.explain_stop(id))
-      check = std::move(found->check);
+      check = *std::move(found);
   });
   return check;
 }

@@ -91,17 +91,12 @@ struct NodeHealth {
 };
 
 // The partitions that would refuse writes while a node is stopped.
-struct StopCheck {
+struct StopExplanation {
   // They have no leader, or too few other replicas that are in sync, can write and reach each other.
   // Wait until there are none.
   std::vector<PartitionDescription> blocking{};
   // Their replication factor or write quorum always needs the node, so waiting does not help.
   std::vector<PartitionDescription> unprotected{};
-};
-
-// A StopCheck with its causes.
-struct StopExplanation {
-  StopCheck check{};
   // For people: the faults of the other nodes, if a partition is blocking.
   std::vector<std::string> causes{};
 };
@@ -157,8 +152,6 @@ class VARVE_EXPORT Admin {
   // no other's stop for 30 s, within which the caller must stop it. Two calls at once may both be
   // refused, so repeat it after a random pause.
   Result<StopExplanation> reserve_stop(std::int32_t node) const;
-  // Not for new code: explain_stop() returns the same, and the causes.
-  Result<StopCheck> check_stop(std::int32_t node) const;
 
   // The release of each node, and the cluster's protocol level.
   Result<ClusterVersions> versions() const;

@@ -138,19 +138,18 @@ Result<void> can_stop(const cluster::Admin& admin, const NodeRequest& request, R
   };
   std::random_device random;
   auto verdict = check_once();
-  while (verdict && !verdict->check.blocking.empty() &&
-         std::chrono::steady_clock::now() < deadline) {
+  while (verdict && !verdict->blocking.empty() && std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(250 + random() % 500));
     verdict = check_once();
   }
   if (!verdict) return verdict.error();
-  const cluster::StopCheck& check = verdict->check;
+  const cluster::StopExplanation& check = *verdict;
   if (!check.blocking.empty()) {
     std::string refusal =
         fmt::format("node {} is needed by {}", target.id, count_with_example(check.blocking));
-    for (const std::string& cause : verdict->causes) refusal += "; " + cause;
+    for (const std::string& cause : check.causes) refusal += "; " + cause;
     complain(refusal +
-             (verdict->causes.empty()
+             (check.causes.empty()
                   ? "; wait until their other replicas are in sync, see 'varve partition list'"
                   : "; see 'varve health'"));
     report.end_with(request.detailed_exit ? Exit::unhealthy : Exit::error);

@@ -72,11 +72,6 @@ Result<std::vector<NodeHealth>> Admin::health() const {
   return all;
 }
 
-Result<StopCheck> Admin::check_stop(std::int32_t node) const {
-  VARVE_TRY_ASSIGN(StopExplanation explained, explain_stop(node));
-  return std::move(explained.check);
-}
-
 Result<StopExplanation> Admin::explain_stop(std::int32_t node) const {
   return impl_->ask(message::CheckStop{node, false});
 }

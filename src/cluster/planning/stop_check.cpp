@@ -97,7 +97,7 @@ StopExplanation explain_stop_of(NodeId node, std::vector<PartitionDescription> p
       own != reports.end() && has_dead_disk(own->second.condition.health) && !own->second.serves)
     return {};
   const RemainingNodes remaining(node, reports);
-  StopCheck check;
+  StopExplanation check;
   std::set<NodeId> needed;
   for (PartitionDescription& partition : partitions) {
     const auto is_other = [node](const ReplicaDescription& one) { return one.node != node; };
@@ -111,7 +111,8 @@ StopExplanation explain_stop_of(NodeId node, std::vector<PartitionDescription> p
       for (const ReplicaDescription& replica : partition.replicas) needed.insert(replica.node);
     (waiting_helps ? check.blocking : check.unprotected).push_back(std::move(partition));
   }
-  return {std::move(check), remaining.faults(needed)};
+  check.causes = remaining.faults(needed);
+  return check;
 }
 
 }  // namespace varve::inline v0::cluster

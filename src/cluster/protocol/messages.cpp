@@ -127,7 +127,7 @@ void fields(auto& io, cluster::PartitionDescription& v) {
   io(v.topic, v.partition, v.leader, v.leader_epoch, v.replication_factor, v.write_quorum, v.moving,
      v.replicas);
 }
-void fields(auto& io, StopExplanation& v) { io(v.check.blocking, v.check.unprotected, v.causes); }
+void fields(auto& io, StopExplanation& v) { io(v.blocking, v.unprotected, v.causes); }
 void fields(auto& io, PartitionRecovery& v) { io(v.topic, v.partition, v.survivor); }
 
 }  // namespace varve::inline v0::cluster::encoding

@@ -52,7 +52,7 @@ void Examiner::reserve_stop(NodeId node, const Done<Response<StopExplanation>>& 
   ++reserving_;
   check_stop(node, [this, done](const Response<StopExplanation>& verdict) {
     --reserving_;
-    if (verdict.status.ok() && verdict.value.check.blocking.empty())
+    if (verdict.status.ok() && verdict.value.blocking.empty())
       reserved_until_ = Clock::now() + std::chrono::seconds(30);
     done(verdict);
   });
