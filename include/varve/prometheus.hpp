@@ -24,7 +24,8 @@ enum class MetricKinds : std::uint8_t {
 
 // The metrics of all those logs, each under "varve_" and its name in metric_table() or
 // histogram_table(), in the text exposition format, version 0.0.4 (Content-Type: text/plain;
-// version=0.0.4). Answer a scrape with it.
+// version=0.0.4). Answer a scrape with it. Metrics::compaction_milliseconds is exported as
+// compaction_duration_seconds.
 VARVE_EXPORT std::string prometheus_text(std::span<const LogMetrics> logs,
                                          MetricKinds kinds = MetricKinds::all);
 

@@ -47,6 +47,11 @@ TEST_CASE("metrics: count what happened", "[log][metrics]") {
   CHECK(metrics.start_offset == log.start_offset().value);
 }
 
+std::string prometheus_name(const MetricInfo& info) {
+  return std::string(info.field == &Metrics::compaction_milliseconds ? "compaction_duration_seconds"
+                                                                     : info.name);
+}
+
 TEST_CASE("metrics: the table has every field once, with a name and a help text", "[metrics]") {
   std::set<std::string_view> names;
   std::set<std::uint64_t> values;
@@ -145,18 +150,18 @@ TEST_CASE("metrics: as Prometheus reads them", "[metrics]") {
         "varve_sync_seconds_count{log=\"a\"} 4\n"})
     CHECK(text.find(line) != std::string::npos);
   for (const MetricInfo& info : metric_table()) {  // each is said what it is once
-    const std::string type = "# TYPE varve_" + std::string(info.name) + ' ';
+    const std::string type = "# TYPE varve_" + prometheus_name(info) + ' ';
     CHECK(text.find(type) != std::string::npos);
     CHECK(text.find(type) == text.rfind(type));
   }
 }
 
-TEST_CASE("metrics: the duration of compaction is also exported in seconds", "[metrics]") {
+TEST_CASE("metrics: the duration of compaction is exported only in seconds", "[metrics]") {
   std::vector<LogMetrics> logs{{"a\xff", {}}};
   logs[0].metrics.compaction_milliseconds = 1250;
   const std::string text = prometheus_text(logs);
   CHECK(text.find(R"(varve_compaction_duration_seconds{log="a\\xff"} 1.25)") != std::string::npos);
-  CHECK(text.find(R"(varve_compaction_milliseconds{log="a\\xff"} 1250)") != std::string::npos);
+  CHECK(text.find("milliseconds") == std::string::npos);
   CHECK(prometheus_text(logs, MetricKinds::gauges).find("duration") == std::string::npos);
 }
 
@@ -211,7 +216,7 @@ TEST_CASE("metrics: the dashboard asks for what there is, and the document names
           "[metrics]") {
   const std::string document = read_file(docs_dir / "reference/metrics.md");
   std::set<std::string> names;
-  for (const MetricInfo& info : metric_table()) names.insert(std::string(info.name));
+  for (const MetricInfo& info : metric_table()) names.insert(prometheus_name(info));
   for (const HistogramInfo& info : histogram_table()) {
     names.insert(std::string(info.name));
     for (const char* suffix : {"_bucket", "_count", "_sum"})

@@ -40,12 +40,13 @@ std::string prometheus_text(std::span<const LogMetrics> logs, MetricKinds kinds)
   detail::PrometheusText text;
   for (const MetricInfo& info : metric_table()) {
     if (kinds == MetricKinds::gauges && (!info.gauge || info.own)) continue;
+    if (info.field == &Metrics::compaction_milliseconds) continue;  // in seconds, below
     text.head(info.name, info.help, info.gauge ? "gauge" : "counter");
     for (const LogMetrics& one : logs)
       text.sample(info.name, "", detail::label_of(one), one.metrics.*info.field);
   }
   if (kinds == MetricKinds::gauges) return text.take();
-  // compaction_milliseconds in the base unit that Prometheus expects. The table holds integers only.
+  // Prometheus expects base units, and the table holds integers only.
   constexpr std::string_view compaction = "compaction_duration_seconds";
   text.head(compaction, "Duration of the last pass of compaction.", "gauge");
   for (const LogMetrics& one : logs)
