@@ -250,7 +250,7 @@ TEST_CASE("claim: it is not advised, but works, if the owner shows no sign", "[t
   SECTION("the sign is that of an earlier owner") {
     stream::force_claim(*store, rig.id.substr(0, 16) + std::string(16, '3')).value();
   }
-  CHECK(comes_true([&] { return rig.advice().find("before 0.4") != std::string::npos; }));
+  CHECK(comes_true([&] { return rig.advice().find("has no sign of life") != std::string::npos; }));
   CHECK_FALSE(rig.is_advised());
   stream::claim_store(*store, rig.id).value();
   CHECK(comes_true([&] { return rig.copy.findings(1, "store-unclaimed").empty(); }));

@@ -246,8 +246,8 @@ std::string Bucket::advise_copy(const std::optional<StoreOwner>& owner) {
   const auto sign = SignOfLife::read(store_, context_.stop.get_token());
   if (sign.has_value() && std::exchange(watched_, *sign) != *sign) watched_since_ = Clock::now();
   if (sign.has_value() && owner && (!*sign || (*sign)->owner != owner->id)) {
-    return "nothing in a rehearsal; the original may be running, which a release before 0.4 or an "
-           "unfinished upgrade does not show. For a real recovery, see the manual";
+    return "nothing in a rehearsal; the store has no sign of life from the original, which may "
+           "still be running. For a real recovery, see the manual";
   }
   if (!sign.has_value() || (*sign && asked < watched_since_ + (*sign)->silence()))
     return "nothing in a rehearsal; the original may be running, and needs its store";
