@@ -35,9 +35,10 @@ class EarlierNode {
     }
     if (!asked.holds<message::AskVersion, message::ListVersions>()) {
       ++other_requests_;
-    } else if (level_ == stream::protocol_level_floor) {
+    } else if (level_ >= 4) {  // earlier nodes do not know these questions
       return asked.holds<message::AskVersion>()
-                 ? encode_response(Response<NodeRelease>{{}, {"0.5.0", level_}})
+                 ? encode_response(
+                       Response<NodeRelease>{{}, {level_ == 4 ? "0.5.0" : "0.6.0", level_}})
                  : encode_response(Response<ClusterVersions>{{}, {cluster_level_}});
     }
     return encode_refusal({stream::Errc::invalid_request});
@@ -77,7 +78,7 @@ bool waits_for(TestCluster& nodes, std::int32_t id, const std::string& words) {
 
 TEST_CASE("floor: a majority raises a stored cluster to it, even if that is held", "[upgrade]") {
   TestCluster nodes;
-  store_old_cluster(nodes, GENERATE(1u, 3u));
+  store_old_cluster(nodes, GENERATE(1u, 3u, 4u));
   for (const std::int32_t id : {1, 2}) nodes.node(id).options.auto_upgrade = false;
   nodes.open(1);
   CHECK(waits_for(nodes, 1, "a majority of its metadata voters must run this release; start"));
@@ -93,9 +94,9 @@ TEST_CASE("floor: a majority raises a stored cluster to it, even if that is held
 
 TEST_CASE("floor: a node waits beside a running cluster that is below it", "[upgrade]") {
   TestCluster nodes;
-  store_old_cluster(nodes, 3);
+  store_old_cluster(nodes, 4);
   const std::string address = nodes.node(3).options.listen;
-  std::optional<EarlierNode> earlier(std::in_place, address, GENERATE(3u, 4u), 3);
+  std::optional<EarlierNode> earlier(std::in_place, address, GENERATE(3u, 4u, 5u), 4);
   for (const std::int32_t id : {1, 2}) nodes.open(id);
   for (const std::int32_t id : {1, 2}) {
     CHECK(waits_for(nodes, id, address + " runs an earlier release"));
@@ -110,8 +111,8 @@ TEST_CASE("floor: a node waits beside a running cluster that is below it", "[upg
 
 TEST_CASE("floor: a node that has missed the raise passes once another reports it", "[upgrade]") {
   TestCluster nodes;
-  store_old_cluster(nodes, 3);
-  EarlierNode earlier(nodes.node(3).options.listen, 4, 3);
+  store_old_cluster(nodes, 4);
+  EarlierNode earlier(nodes.node(3).options.listen, 5, 4);
   nodes.open(1);
   CHECK(waits_for(nodes, 1, "runs an earlier release"));
   earlier.finish_upgrade();
@@ -121,7 +122,7 @@ TEST_CASE("floor: a node that has missed the raise passes once another reports i
 TEST_CASE("floor: a new node does not join a cluster that is below it", "[upgrade]") {
   TestCluster nodes(1);
   const std::string address = nodes.node(1).options.listen;
-  EarlierNode earlier(address, 4, 3);
+  EarlierNode earlier(address, 5, 4);
   nodes.prepare().options.join = {address};
   nodes.open(2);
   CHECK(waits_for(nodes, 2, address + " runs an earlier release"));

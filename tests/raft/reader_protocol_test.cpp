@@ -39,7 +39,7 @@ struct Leading {
   }
   // Member 2 opens "w" as owner 5.
   void open_elsewhere() {
-    script.handle(2, ChangeReader{.name = "w", .owner = 5, .upgraded = {script.self, 2, 3}});
+    script.handle(2, ChangeReader{.name = "w", .owner = 5});
     commit();
   }
   Outcome<Offset> open() {
@@ -207,11 +207,7 @@ TEST_CASE("readers: the leader chooses where a new name starts", "[raft][readers
   leader.commit();
   REQUIRE(leader.script.log->truncate_prefix(Offset{3}));
   const std::uint64_t at_start = GENERATE(0u, 1u);
-  leader.script.handle(2, ChangeReader{.name = "w",
-                                       .owner = 5,
-                                       .offset = 1,
-                                       .sequence = at_start,
-                                       .upgraded = {leader.script.self, 2, 3}});
+  leader.script.handle(2, ChangeReader{.name = "w", .owner = 5, .offset = 1, .sequence = at_start});
   leader.commit();
   CHECK(leader.position() == (at_start == 1 ? 3 : 1));
 }

@@ -187,10 +187,6 @@ TEST_CASE("claim: a start tells a twin from its own nodes and from a late write"
     view.self = 1;
     CHECK(after(0s, false) == Verdict::alone);
   }
-  SECTION("another node has release 0.5") {
-    view.nodes[1].release.version = "0.5.0";
-    CHECK(after(0s, true) == Verdict::alone);
-  }
   SECTION("it keeps changing") {
     view.nodes[1].alive = GENERATE(true, false);
     CHECK(after(10s, true) == Verdict::undecided);

@@ -231,7 +231,7 @@ struct Recover {
   using Response = std::vector<PartitionRecovery>;
   bool dry_run = false;
 };
-struct AskRelease {  // only answered; send AskVersion instead
+struct AskRelease {  // tests a link; for the node's release, send AskVersion
   using Response = Release;
 };
 struct IsAwaited {  // whether the sender of an Execute still waits for its outcome

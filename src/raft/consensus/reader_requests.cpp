@@ -313,9 +313,6 @@ void ReaderRequests::send(Request& request) {
   // A commit that does not get through may be what lets the members free their disks.
   const bool tells_all = request.change.kind == ReaderVerb::commit &&
                          (now_ms - request.since_ms > election_ms || keeper_.lacks_space());
-  request.change.upgraded.clear();
-  if (!keeper_.stored().table.is_used())
-    for (const Member& member : engine_.members()) request.change.upgraded.push_back(member.id);
   Members members = tells_all || request.poll ? engine_.members() : Members{};
   if (leader.id != 0 && std::ranges::count(members, leader.id, &Member::id) == 0)
     members.push_back(leader);

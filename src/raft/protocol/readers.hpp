@@ -82,14 +82,14 @@ struct ChangeReader {
   // A user that has opened the name without an entry takes it over from this owner, unless the
   // position has passed the one at which it resumed.
   std::uint64_t replaces = 0, resumed_at = 0;
-  // For a log's first name: all members. A leader at protocol level 4 drops it otherwise.
-  std::vector<std::uint64_t> upgraded{};
+  // No node reads it, but each expects the list in the message.
+  std::vector<std::uint64_t> unused{};
 
   bool opens_at_start() const noexcept { return kind == Kind::open && sequence == 1; }
 };
 void io(auto& archive, ChangeReader& message) {
   archive(message.kind, message.name, message.owner, message.offset, message.generation,
-          message.sequence, message.replaces, message.resumed_at, message.upgraded);
+          message.sequence, message.replaces, message.resumed_at, message.unused);
   archive.require(message.kind <= ChangeReader::Kind::remove);
 }
 

@@ -7,8 +7,9 @@
 namespace varve::inline v0::stream {
 
 // A node uses all of this level from its start, whatever the metadata says.
-inline constexpr std::uint32_t protocol_level_floor = 4;
-// From level 5 on, every node skips the fields of a message that it does not know.
-inline constexpr std::uint32_t protocol_level_latest = 5;
+inline constexpr std::uint32_t protocol_level_floor = 5;
+// Always above the floor: that is how StartGate tells this release from the last one.
+inline constexpr std::uint32_t protocol_level_latest = 6;
+static_assert(protocol_level_latest > protocol_level_floor);
 
 }  // namespace varve::inline v0::stream

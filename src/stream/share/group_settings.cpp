@@ -245,7 +245,7 @@ std::vector<ConfigChange> missing_queue_settings(const Catalog& catalog, const s
   std::vector<ConfigChange> changes;
   for (const GroupSetting& setting : known_group_settings) {
     const auto value = queue_default(setting, queue);
-    // The hold is not stored, because not every node would delete it with the queue.
+    // The hold is not stored, so that it ends with the queue.
     if (value && setting.name != retention_hold_setting &&
         !stored_group_setting(catalog, setting, queue))
       changes.push_back({std::string(setting.name), ConfigOp::set, *value});

@@ -1,6 +1,5 @@
 #include "stream/tiering/sign_of_life.hpp"
 
-#include <charconv>
 #include <thread>
 
 #include <fmt/format.h>
@@ -18,16 +17,6 @@ constexpr std::string_view sign_magic = "VARVELIV";
 constexpr std::uint64_t writer_bits = 0xffff'ffff'0000'0000;
 // A write from before a crash can arrive late, so one change proves nothing.
 constexpr int changes_by_twin = 3;
-
-// Before 0.6, a node takes the store without watching, and its signs do not name it.
-bool owns_unchecked(const NodeInfo& node) {
-  const std::string& version = node.release.version;
-  int minor = 0;
-  return node.alive && version.starts_with("0.") &&
-         std::from_chars(version.data() + 2, version.data() + version.size(), minor).ec ==
-             std::errc() &&
-         minor < 6;
-}
 
 bool has_written(const NodeInfo& node, const SignOfLife& sign) {
   return node.boot != 0 &&
@@ -70,7 +59,7 @@ TwinWatch::Verdict TwinWatch::observe(const std::optional<SignOfLife>& sign,
   bool hears_all = true;
   if (cluster != nullptr) {
     for (const NodeInfo& node : cluster->nodes) {
-      if (has_written(node, *sign) || owns_unchecked(node)) return Verdict::alone;
+      if (has_written(node, *sign)) return Verdict::alone;
       hears_all = hears_all && node.alive && !node.release.version.empty();
     }
   }

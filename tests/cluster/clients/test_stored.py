@@ -14,7 +14,7 @@ from stored import GOLDEN, JOBS, USER_PASSWORD, Stored, history, orders, site_of
 from varve_cluster import json_lines, varve
 from varve_server import wait_until
 
-FLOOR, LATEST = 4, 5  # protocol levels
+FLOOR, LATEST = 5, 6  # protocol levels
 HELD = {"cluster.auto_upgrade": "false"}
 RELEASES = sorted({one.name.split("-")[0] for one in GOLDEN.glob("*.tar.xz")})
 

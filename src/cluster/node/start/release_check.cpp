@@ -27,7 +27,7 @@ void ask_levels(NodeCore& core, const std::string& address, Done<PeerLevels> don
 std::string earlier_release_at(const std::string& address) {
   return fmt::format(
       "the node at {} runs an earlier release, and no node reports protocol level {}; run varve "
-      "0.5 on all nodes and then 'varve node finish-upgrade', or stop all nodes and start them all "
+      "0.6 on all nodes and then 'varve node finish-upgrade', or stop all nodes and start them all "
       "with this release",
       address, stream::protocol_level_floor);
 }
