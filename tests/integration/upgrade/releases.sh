@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # The releases that have a broker. Sourced from the repository's root, after scripts/packages.sh.
 
-declare -A commits=([0.1]=eae55fa1 [0.2]=0c7f16d4 [0.3]=9c73561a [0.4]=27a5a6be [0.5]=0a36ea4d)
+declare -A commits=([0.1]=eae55fa1 [0.2]=0c7f16d4 [0.3]=9c73561a [0.4]=27a5a6be [0.5]=0a36ea4d
+  [0.6]=1b7f6d72)
 
 # use_release VERSION: builds its command once, and exports the path as RELEASED.
 use_release() {

@@ -93,6 +93,9 @@ class ReusedFiles(unittest.TestCase):
     def test_a_linked_backup(self):
         backup = self.server.root / "backup"
         subprocess.run([RELEASED, "backup", self.log, backup], capture_output=True, check=True)
+        for segment in self.segments()[:-1]:  # as SnapshotOptions::share does
+            (backup / segment.name).unlink()
+            os.link(segment, backup / segment.name)
         self.assertEqual(self.segments()[0].stat().st_nlink, 2)
         self.restart_as(NEW)
         self.produce_until_reused(self.segments()[-1])
@@ -107,10 +110,16 @@ class ReusedFiles(unittest.TestCase):
         with tarfile.open(fileobj=tar.stdout, mode="r|") as archive:
             self.assertTrue(archive.extractfile(archive.next()).read() == before)
 
-    def test_going_back_after_a_stop(self):
+    def test_the_last_release_refuses_the_directory_and_does_it_no_harm(self):
         self.restart_as(NEW)
         self.produce_until_reused(self.segments()[-1])
-        self.restart_as(RELEASED)
+        self.server.stop()
+        self.server.command = RELEASED
+        self.server.launch()
+        self.assertFalse(self.server.wait_ready())
+        self.assertIn("unsupported format", self.server.log())
+        self.server.command = NEW
+        self.server.start()
         self.produce(10)
         messages = read_all(self.server.address, "t", 1)
         self.check_values([one.value() for one in messages], 400)

@@ -89,10 +89,17 @@ class RollingUpgrade(unittest.TestCase):
         health = varve("health", "--json", "--broker", first.address, check=False)
         self.assertIn("upgrade-held", health.stdout)
 
+    def check_refusal(self, node, words):
+        node.command = RELEASED
+        node.launch()
+        self.assertFalse(node.wait_ready())
+        self.assertRegex(node.log(), words)
+
     def go_back(self):
+        """The last release cannot read a directory of the new one, so each node is rebuilt."""
         for node in self.cluster.nodes:
             del node.settings[AUTO_UPGRADE]
-            self.replace(node, RELEASED, node.stop)
+            self.replace(node, RELEASED, lambda: (node.stop(), node.wipe()))
         self.wait_for_uploads()
         self.assertFalse(self.is_upgraded())
 
@@ -112,11 +119,12 @@ class RollingUpgrade(unittest.TestCase):
     def check_no_way_back(self):
         node = self.cluster.nodes[2]
         node.stop()
-        node.command = RELEASED
-        node.launch()
-        self.assertFalse(node.wait_ready())
+        self.check_refusal(node, "unsupported format")
+        self.replace(node, None, lambda: None)
+        node.stop()
+        node.wipe()
         # From the controller or from its own metadata, whichever comes first.
-        self.assertRegex(node.log(), "the cluster has been upgraded|use a newer version")
+        self.check_refusal(node, "the cluster has been upgraded|use a newer version")
         self.replace(node, None, lambda: None)
 
     def test_nodes_are_replaced_one_at_a_time_and_can_go_back_while_the_level_is_held(self):
