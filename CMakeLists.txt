@@ -76,6 +76,18 @@ if(PROJECT_IS_TOP_LEVEL)
       set(CMAKE_CXX_COMPILER_LAUNCHER "${VARVE_CCACHE}")
     endif()
   endif()
+else()
+  # A host without a build type gets an optimized varve. The last -O counts, so this one goes before
+  # the host's compile options. The host's flags come earlier still, and must have none.
+  get_directory_property(varve_options COMPILE_OPTIONS)
+  set(varve_CXX_flags "${CMAKE_CXX_COMPILER_ARG1} ${CMAKE_CXX_FLAGS}")
+  set(varve_C_flags "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} $ENV{CFLAGS}") # libraft may enable C later
+  foreach(language IN ITEMS C CXX)
+    if(NOT CMAKE_BUILD_TYPE AND NOT varve_${language}_flags MATCHES "[ \t]-O")
+      list(PREPEND varve_options "$<$<AND:$<CONFIG:>,$<COMPILE_LANGUAGE:${language}>>:-O2>")
+    endif()
+  endforeach()
+  set_directory_properties(PROPERTIES COMPILE_OPTIONS "${varve_options}")
 endif()
 
 # The optional modules, each after those that it needs.

@@ -64,6 +64,9 @@ foreach(property IN ITEMS COMPILE_OPTIONS LINK_OPTIONS INTERFACE_COMPILE_OPTIONS
   set(expected_${property} "value-NOTFOUND")
 endforeach()
 set(expected_COMPILE_OPTIONS ${warnings} -w)
+foreach(language IN ITEMS C CXX) # this project has no build type
+  list(PREPEND expected_COMPILE_OPTIONS "$<$<AND:$<CONFIG:>,$<COMPILE_LANGUAGE:${language}>>:-O2>")
+endforeach()
 if(NOT BUILD_SHARED_LIBS) # only what drops unused code
   list(APPEND expected_COMPILE_OPTIONS -ffunction-sections -fdata-sections)
   set(expected_INTERFACE_LINK_OPTIONS "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:VARVE_KEEP_SECTIONS>>>:LINKER:--gc-sections>")
