@@ -105,7 +105,7 @@ def backup(shape: Shape, peer: bool) -> Call:
     run(Call([VARVE, "append", "log", "--segment-bytes", "16MiB"], lines(shape)))
     if peer:
         return Call(["sh", "-c", "cp -r --reflink=never log copy && sync copy/* copy"])
-    return Call([VARVE, "backup", "log", "copy", "--copy"])
+    return Call([VARVE, "backup", "log", "copy"])
 
 
 EVENTS = Shape(100_000)

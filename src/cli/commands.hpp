@@ -95,7 +95,6 @@ struct CopyCommand {
   std::filesystem::path from{};
   std::filesystem::path to{};
   bool json = false;
-  bool copy = false;        // backup: also what could be shared
   bool full_speed = false;  // backup: as fast as can be
   std::optional<std::uint32_t> file_mode{};
   std::optional<Place> until{};            // restore: the first record that is left out

@@ -245,7 +245,6 @@ void add_backup(Command& varve) {
   add_copy_arguments(command, copy,
                      "Directory of the log or broker; may be left out with --broker or a profile")
       .optional();
-  command.flag("--copy", copy.copy, "Copy every file, without hard links (the default)");
   command.flag("--full-speed", copy.full_speed,
                "Disable throttling. While a writer is running, the backup pauses 75% of the time "
                "to protect append latency");

@@ -29,7 +29,7 @@ TEST_CASE("cli: a backup is a log, and restoring it makes the log again", "[cli]
   check_complaint(run_varve({"backup", dir.path(), backup.path()}), error);
   const LogDir copy;
   const json copied =
-      json_of(run_varve({"backup", dir.path(), copy.path(), "--copy", "--full-speed", "--json"}));
+      json_of(run_varve({"backup", dir.path(), copy.path(), "--full-speed", "--json"}));
   CHECK(copied["shared"] == 0);
 
   CHECK(run_varve({"restore", backup.path(), restored.path()}).exit == ok);

@@ -228,8 +228,7 @@ TEST_CASE("cli: --file-mode sets the mode of a log and of its copies, and it sta
   REQUIRE(run_varve({"append", dir.path(), "--file-mode", "640"}, "a\n").exit == ok);
   fill_small_segments(dir, 2000);
   check_mode(dir, 0640);
-  REQUIRE(run_varve({"backup", dir.path(), backup.path(), "--copy", "--file-mode", "600"}).exit ==
-          ok);
+  REQUIRE(run_varve({"backup", dir.path(), backup.path(), "--file-mode", "600"}).exit == ok);
   check_mode(backup, 0600);
   REQUIRE(run_varve({"restore", backup.path(), restored.path(), "--file-mode", "0660"}).exit == ok);
   check_mode(restored, 0660);

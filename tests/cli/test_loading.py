@@ -43,7 +43,7 @@ class Loading(unittest.TestCase):
         for command, *rest in [
                 ["append", "--compress", "zstd"], ["read", "--json"], ["read", "--help"], ["info"],
                 ["stats"], ["verify"], ["dump"], ["salvage"], ["trim", "--before", "1"],
-                ["compact"], ["pin list"], ["backup", f"{self.root}/a", "--copy"],
+                ["compact"], ["pin list"], ["backup", f"{self.root}/a"],
                 ["restore", f"{self.root}/b"]]:
             with self.subTest(command):
                 _, libraries = self.traced(*command.split(), self.log, *rest, text="line\n" * 999)

@@ -20,7 +20,6 @@ struct WorkRequest {
   bool follow = false;
   bool newline = false;
   bool raw = false;
-  bool hide_password = false;  // the default
   bool keep_password = false;
 };
 
@@ -212,11 +211,8 @@ void add_queue_work_command(Command& queue) {
       work.flag("--newline", request.newline,
                 "End every job with a line break. By default only one line of text gets one");
   work.flag("--raw", request.raw, "Add no line break to any job").excludes(newline);
-  const Flag hide = work.flag(
-      "--hide-password", request.hide_password,
-      "Run the command without VARVE_PASSWORD and varve's other secret variables (default)");
-  work.flag("--keep-password", request.keep_password, "Let the command inherit those variables")
-      .excludes(hide);
+  work.flag("--keep-password", request.keep_password,
+            "Let the command inherit VARVE_PASSWORD and varve's other secret variables");
   work.footer(
       "The command reads the job's value from standard input. Exit code 0 finishes the job, 65 "
       "rejects it for good, and any other has it retried.");

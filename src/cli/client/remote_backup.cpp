@@ -61,7 +61,6 @@ Exit back_up_running(const CopyCommand& command, const Connection& connection,
     options.progress = [&](std::uint64_t done, std::uint64_t) { line.update(done); };
     options.is_cancelled = [&] { return stop.requested(); };
     options.directory = command.from;
-    options.share = options.share && !command.copy;
     return stream::backup_through(std::ref(channel), command.to, options);
   }();
   if (report)
@@ -100,12 +99,8 @@ void on_backup(Command& command, CopyCommand& copy) {
           "Hard-link the unchanged segments of --previous; damage to one backup then affects both")
       .needs(previous);
   auto& excludes_archived = command.state<bool>();
-  const Flag included = command.flag("--include-archived", options.include_archived,
-                                     "Copy a broker's archived records (the default)");
-  command
-      .flag("--exclude-archived", excludes_archived,
-            "Leave out a broker's records that are only in its object store")
-      .excludes(included);
+  command.flag("--exclude-archived", excludes_archived,
+               "Leave out a broker's records that are only in its object store");
   command.flag("--keep-incomplete", options.keep_incomplete,
                "If the backup of a running broker fails or is stopped, keep TO, so that the same "
                "command continues it");

@@ -116,7 +116,7 @@ class Backups:
         wait_until(lambda: not any(any(node.directory.glob("tiered-0*/" + "0" * 20 + ".log"))
                                    for node in nodes), "local retention")
         previous = self.root / "previous"
-        command = ["backup", "-b", address, "--full-speed", "--include-archived", "--json"]
+        command = ["backup", "-b", address, "--full-speed", "--json"]
         full = json_lines(varve(*command, previous).stdout)[0]
         self.write(address, "tiered", values[990:])
         delta = json_lines(varve(*command, self.backup, "--previous", previous).stdout)[0]

@@ -134,7 +134,7 @@ class Queues(QueueTest):
         self.varve("queue create NAME")
         secrets = {"VARVE_" + name: "a secret" for name in (
             "NEW_PASSWORD", "AUTH_ADMIN_PASSWORD", "AUTH_USERS_ANA", "TRACING_HEADERS_KEY")}
-        for flag, count in (("", 0), ("--hide-password", 0), ("--keep-password", 5)):
+        for flag, count in (("", 0), ("--keep-password", 5)):
             self.produce(self.name, ["a"])
             seen = self.varve("queue work NAME " + flag, "env", **secrets)
             self.assertEqual((seen.count(" secret\n"), "VARVE_USER=admin" in seen), (count, True))
