@@ -56,10 +56,10 @@ struct ReplicaPosition {
   Offset needed{};
 };
 
-// The result of Replicator::open_reader_at_start.
+// The result of Replicator::open_reader.
 struct OpenedReader {
   Offset offset{};      // where the reader resumes
-  bool is_new = false;  // that call has added the name
+  bool is_new = false;  // that call has added the name; ignored after an exact start
 };
 
 }  // namespace varve::inline v0

@@ -372,10 +372,11 @@ class Replicator {
   // Errc::no_space, Errc::invalid_argument (too many names), Errc::failed, Errc::closed, ENOTSUP.
 
   // Makes the caller the name's user, and returns where it resumes, which is not above the local
-  // high watermark. A new name begins at `start`. Earlier users can no longer commit.
-  // Not for new code on its own: also implement open_reader_at_start(), which the log calls for a
-  // reader without NamedReaderOptions::start.
-  virtual Result<Offset> open_reader(std::string_view /*name*/, Offset /*start*/) {
+  // high watermark. Earlier users can no longer commit. A new name begins at `start`. Unless
+  // `is_exact`, that is only the local start, and the name may begin later if other replicas have
+  // deleted more.
+  virtual Result<OpenedReader> open_reader(std::string_view /*name*/, Offset /*start*/,
+                                           bool /*is_exact*/) {
     return unsupported("named readers");
   }
   // `offset` is not above the local high watermark.
@@ -387,13 +388,6 @@ class Replicator {
   // Succeeds if there is no such name.
   virtual Result<void> remove_reader(std::string_view /*name*/) {
     return unsupported("named readers");
-  }
-  // Like open_reader(), but the replicator chooses where a new name begins: at `local_start`, or
-  // later if other replicas have deleted more. The default calls open_reader().
-  virtual Result<OpenedReader> open_reader_at_start(std::string_view name, Offset local_start) {
-    const auto offset = open_reader(name, local_start);
-    if (!offset) return offset.error();
-    return OpenedReader{*offset, *offset == local_start};
   }
 
  private:

@@ -23,9 +23,9 @@ class OneReader final : public Replicator {
   }
   Result<Offset> read_barrier(std::chrono::milliseconds) override { return lone.log().committed(); }
   Replication status() const override { return lone.status(); }
-  Result<Offset> open_reader(std::string_view name, Offset start) override {
+  Result<OpenedReader> open_reader(std::string_view name, Offset start, bool) override {
     const auto stored = commit_reader(name, start);
-    return stored ? Result<Offset>(start) : stored.error();
+    return stored ? Result<OpenedReader>(OpenedReader{start, true}) : stored.error();
   }
   Result<void> commit_reader(std::string_view name, Offset offset) override {
     auto stored = lone.log().append(std::vector{control(std::string(900, 'c'))});

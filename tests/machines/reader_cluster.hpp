@@ -38,7 +38,11 @@ class ModelReplicator final : public Replicator {
   Result<OffsetRange> append(const ReplicaEntry&, Ack) override { return Errc::not_leader; }
   Result<Offset> read_barrier(std::chrono::milliseconds) override { return Errc::not_leader; }
   Replication status() const override { return {}; }
-  Result<Offset> open_reader(std::string_view, Offset from) override { return on_open(from); }
+  Result<OpenedReader> open_reader(std::string_view, Offset from, bool) override {
+    const auto offset = on_open(from);
+    if (!offset) return offset.error();
+    return OpenedReader{*offset, *offset == from};
+  }
   Result<void> commit_reader(std::string_view, Offset offset) override { return on_commit(offset); }
   void close_reader(std::string_view) noexcept override { ++closes; }
 

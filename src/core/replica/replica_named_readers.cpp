@@ -65,13 +65,10 @@ class ReplicatedPosition final : public ReaderPosition {
     // The name may have been removed at another replica, so the start must be valid in any case.
     const Offset valid = std::min(start.value_or(Offset{core_->marks.start.load()}),
                                   Offset{core_->visible_end(Visible::committed)});
-    if (start) {
-      VARVE_TRY_ASSIGN(stored_, replicator.open_reader(name_, valid));
-      return stored_;
-    }
-    VARVE_TRY_ASSIGN(const OpenedReader opened, replicator.open_reader_at_start(name_, valid));
+    VARVE_TRY_ASSIGN(const OpenedReader opened,
+                     replicator.open_reader(name_, valid, /*is_exact=*/start.has_value()));
     stored_ = opened.offset;
-    if (!opened.is_new) return stored_;
+    if (start || !opened.is_new) return stored_;
     // Retention may have moved the start before it knew of the name.
     core_->locks.await_deletion();
     if (const Offset first{core_->marks.start.load()}; first > stored_) VARVE_TRY(store(first, {}));

@@ -56,11 +56,8 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> set_write_quorum(std::uint32_t members) override;
   Replication status() const override;
   Result<void> watch(ReplicationListener listener) override;
-  Result<Offset> open_reader(std::string_view name, Offset start) override {
-    return submissions_.open_reader(name, start);
-  }
-  Result<OpenedReader> open_reader_at_start(std::string_view name, Offset /*start*/) override {
-    return submissions_.open_reader_at_start(name);
+  Result<OpenedReader> open_reader(std::string_view name, Offset start, bool is_exact) override {
+    return submissions_.open_reader(name, start, is_exact);
   }
   Result<void> commit_reader(std::string_view name, Offset offset) override {
     return submissions_.commit_reader(name, offset);

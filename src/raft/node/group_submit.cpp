@@ -200,15 +200,11 @@ Result<Offset> GroupSubmissions::change_reader(const ReaderCall& call) {
   });
 }
 
-Result<Offset> GroupSubmissions::open_reader(std::string_view name, Offset start) {
-  return change_reader([=](Replica& replica, Done<Offset> done) {
-    replica.open_reader(std::string(name), start, std::move(done));
-  });
-}
-
-Result<OpenedReader> GroupSubmissions::open_reader_at_start(std::string_view name) {
+Result<OpenedReader> GroupSubmissions::open_reader(std::string_view name, Offset start,
+                                                   bool is_exact) {
   bool is_new = false;
   const auto offset = change_reader([&](Replica& replica, Done<Offset> done) {
+    if (is_exact) return replica.open_reader(std::string(name), start, std::move(done));
     replica.open_reader_at_start(
         std::string(name), [&is_new, done = std::move(done)](const Result<OpenedReader>& opened) {
           if (!opened) return done(opened.error());

@@ -28,8 +28,7 @@ class GroupSubmissions {
   Result<Offset> read_barrier(std::chrono::milliseconds timeout);
   void submit_barrier(Replicator::OffsetHandler done);
   void await_write_quorum(Offset end, Replicator::OffsetHandler done);
-  Result<Offset> open_reader(std::string_view name, Offset start);
-  Result<OpenedReader> open_reader_at_start(std::string_view name);
+  Result<OpenedReader> open_reader(std::string_view name, Offset start, bool is_exact);
   Result<void> commit_reader(std::string_view name, Offset offset);
   void close_reader(std::string_view name) noexcept;
   Result<void> remove_reader(std::string_view name);
