@@ -77,8 +77,10 @@ TEST_CASE("encrypted values: retire_key rewrites those that opening could not",
           "[values][encrypt]") {
   const FaultyDisk disk = make_faulty_disk();
   store_secrets(disk, {11});
-  disk->inject({.ops = {StorageOp::write}, .name = "VALUES", .error = Errc::no_space});
+  disk->inject(
+      {.ops = {StorageOp::write}, .name = "VALUES", .times = UINT64_MAX, .error = Errc::no_space});
   Log log = open_log(disk, with_keys({22, 11}));
+  disk->clear_faults();
   REQUIRE(log.key_usage().value().at(0).key.id == 1);
   REQUIRE(log.retire_key(1));
   CHECK(!has_text(*disk, "SECRET", 11));

@@ -32,6 +32,7 @@ struct Rig {
   Options options() const {
     Options made = small_log();
     made.environment = clock;
+    made.epoch = CopyEpoch::next;  // the golden file has epoch 1
     made.delete_consumed = true;
     made.log_bytes_max = std::uint64_t{8} * small_segment;
     return made;

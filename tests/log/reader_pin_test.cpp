@@ -53,6 +53,7 @@ struct Shared {
   Log writer = open_log(storage, [this] {
     Options options = queue_options();
     options.environment = clock;
+    options.epoch = CopyEpoch::next;  // the golden files have epoch 1
     return options;
   }());
   Log reader = open_log(storage, read_only({.environment = clock}));

@@ -14,6 +14,7 @@
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_file.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
@@ -186,6 +187,7 @@ class SegmentSpace {
   // The caller holds mutex_, here and below.
   Result<void> reserve_to(std::uint64_t end, std::uint64_t page_bytes = small_page_bytes) {
     if (end <= reserved_) return {};
+    if (reserved_ == 0) VARVE_TRY(renew_inherited());
     // A reopened log may take only a small record, which then does not change the file's size.
     if (reserved_ == 0 && reserve_bytes_ == 0) {
       const std::uint64_t pages = std::min(capacity(), whole_pages(end));
@@ -202,6 +204,18 @@ class SegmentSpace {
     const std::uint64_t least = std::min(capacity(), round_up(end, least_bytes));
     VARVE_TRY_ASSIGN(reserved_, reserve(file_, least, wanted));
     return {};
+  }
+
+  // The last writer may have left unwritten pages after the end. Some keep their blocks, which a
+  // full disk may not give back.
+  Result<void> renew_inherited() {
+    constexpr std::uint64_t kept_bytes = 256u << 10;
+    StorageFile& file = *file_.file;
+    const Position begin{whole_pages(ready())};
+    VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
+    const Position kept = std::min(Position{size}, begin + kept_bytes);
+    if (kept.value < size) VARVE_TRY(file.resize(kept.value));
+    return renew_pages(file, begin, kept);
   }
 
   Result<void> prepare_to(std::uint64_t end, const PageShape& shape) {

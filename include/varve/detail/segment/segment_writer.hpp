@@ -15,7 +15,6 @@
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_space.hpp"
-#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/store.hpp"
 
 namespace varve::inline v0::detail {
@@ -70,12 +69,6 @@ class SegmentWriter {
                                                        std::shared_ptr<GrowingIndex> index,
                                                        std::uint32_t reserve_bytes = 0) {
     if (!can_go_on(file->header, state.position)) return damage_error(file->name, no_room_to_go_on);
-    // The last writer may have left unwritten pages after the end.
-    VARVE_TRY_ASSIGN(const std::uint64_t size, file->file->size());
-    const std::uint64_t kept =
-        std::min(size, whole_pages(state.position.value + frame_header_bytes + end_frame_bytes));
-    if (kept < size) VARVE_TRY(file->file->resize(kept));
-    VARVE_TRY(renew_pages(*file->file, {whole_pages(state.position.value)}, {kept}));
     VARVE_TRY(file->map(file->header.capacity, MapMode::read_write));
     auto writer = own_shared(
         new SegmentWriter(std::move(file), state.position, std::move(index), reserve_bytes));
