@@ -145,9 +145,8 @@ Exit run(const TrimCommand& command) {
     if (!done && done.error() == Errc::no_space) {
       complain(
           "warning: some of the deleted records may still be in the first segment, because the "
-          "disk "
-          "has no room for a copy of its rest; they leave with that segment, or with the next trim "
-          "that has room");
+          "disk has no room for a copy of its rest; they leave with that segment, or with the "
+          "next trim that has room");
       done = {};
     }
     if (done) done = log->close();
