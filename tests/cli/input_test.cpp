@@ -164,7 +164,14 @@ TEST_CASE("cli: JSON records of any shape survive many reads, syncs and segments
   const Outcome imported =
       run_varve({"append", to.path(), "--json", "--segment-bytes", "1MiB"}, exported);
   CHECK((imported.exit == ok && imported.out == numbered_lines(0, 2999)));
-  CHECK((run_varve({"read", to.path(), "--json"}).out == exported));
+  // Each log has its own epoch.
+  const auto without_epochs = [](const std::string& lines) {
+    std::vector<nlohmann::json> records;
+    for (const std::string& line : lines_of(lines))
+      records.emplace_back(nlohmann::json::parse(line)).erase("epoch");
+    return records;
+  };
+  CHECK((without_epochs(run_varve({"read", to.path(), "--json"}).out) == without_epochs(exported)));
   CHECK(run_varve({"verify", to.path()}).exit == ok);
 }
 

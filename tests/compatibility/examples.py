@@ -49,7 +49,7 @@ def compile_c(release, compiler):
     # One at a time, because g++ applies -x only to the next file.
     for source in hosts:
         subprocess.run([*compiler, "-std=gnu99", "-Werror=implicit-function-declaration",
-                        "-fsyntax-only", "-x", "c", source], check=True)
+                        "-fsyntax-only", '-DGOLDEN=""', "-x", "c", source], check=True)
     for source in (release / "examples").rglob("*.c"):
         subprocess.run([*compiler, "-std=c99", "-pedantic-errors", "-fsyntax-only", "-x", "c",
                         source], check=True)

@@ -32,6 +32,7 @@ Files make_checkpointed_log() {
   Files files = with_plain_manifest(copy_files(*storage));
   files.erase("LOCK");
   files.erase("CHECKPOINT.spare");  // it only holds space
+  files.erase("START");             // the golden files of manifest 7 have it
   return files;
 }
 

@@ -101,7 +101,7 @@ void append_much(Log& log, std::uint64_t bytes_wanted) {
 void append_durably(Log& log, int times, std::size_t bytes = 100) {
   for (int i = 0; i < times; ++i) {
     REQUIRE(append_text(log, std::string(bytes, 'x'), {Ack::disk}));
-    REQUIRE(log.tick());
+    log.tick().value();
   }
 }
 

@@ -113,12 +113,12 @@ TEST_CASE("replica: batches and lookups have leader epochs", "[stream]") {
     CHECK(end_of(epochs[turn]).leader_epoch == epochs[turn]);
   }
   CHECK(end_of(0).offset == 0);
-  CHECK(end_of(1000).offset == -1);
+  CHECK(end_of(epochs[2] + 1000).offset == -1);
   const auto code_with = [&](std::int32_t epoch) {
     return group.poll(group.leader(), {.leader_epoch = epoch}, 0ms).get().at(0).status.code;
   };
   CHECK(code_with(epochs[2]) == Errc::fenced_leader_epoch);
-  CHECK(code_with(1000) == Errc::unknown_leader_epoch);
+  CHECK(code_with(epochs[2] + 1000) == Errc::unknown_leader_epoch);
 }
 
 TEST_CASE("replica: a waiting fetch ends with a record or with the leadership", "[stream]") {

@@ -285,12 +285,14 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
       (void)storage.remove(name);
     return stored;
   }
-  return keep_failure([&]() -> Result<void> {
+  VARVE_TRY(keep_failure([&]() -> Result<void> {
     VARVE_TRY(in_doubt(storage.rename(manifest_second_new_name, manifest_second_name)));
-    VARVE_TRY(in_doubt(storage.sync_names()));
+    return in_doubt(storage.sync_names());
+  }));
+  (void)guarded([&] {
     if (storage.stat(manifest_spare_name)) (void)storage.remove(manifest_spare_name);
-    return {};
   });
+  return {};
 }
 
 // Durably replaces the manifest of a log, and may raise its generation. It needs no free space. From
