@@ -9,6 +9,7 @@ soak_stages=(long asan tsan gcc noexcept shared single analyze sim cluster-sim c
 passed=0
 failed=0
 failures=
+timings=
 ahead= # the descriptor that lint_ahead writes to
 
 # what_failed OUTPUT: prints the output of the failed tests, or the last lines if none failed.
@@ -19,9 +20,15 @@ what_failed() {
        lines-- > 0' "$1"
 }
 
+# Prints the CPU time of this shell's finished children, in seconds.
+cpu_seconds() {
+  awk -v ticks="$(getconf CLK_TCK)" '{ sub(/.*\) /, ""); print int(($14 + $15) / ticks) }' "/proc/$$/stat"
+}
+
 # step COMMAND..: runs one check and counts its tests, or counts it as one test if it ran no ctest.
 step() {
-  local output status=0 all bad began=$SECONDS
+  local output status=0 all bad began=$SECONDS cpu
+  cpu=$(cpu_seconds)
   say "$*"
   output=$(mktemp)
   "$@" 2>&1 | tee "$output" || status=1
@@ -33,7 +40,10 @@ step() {
   rm -f "$output"
   failed=$((failed + bad))
   passed=$((passed + all - bad))
-  say "$* took $((SECONDS - began)) s"
+  local time
+  time=$(say "$* took $((SECONDS - began)) s, and $(($(cpu_seconds) - cpu)) s of CPU time")
+  echo "$time"
+  timings+=$time$'\n'
 }
 
 # The replication simulator at its full length on the system's libraft. `shipped` has the pinned one.
@@ -91,7 +101,7 @@ run_tier() {
   local stages
   read -r -a stages <<<"${*:-$all}"
   for stage in "${stages[@]}"; do "${tier}_stage" "$stage"; done
-  printf '%s' "$failures"
+  printf '%s' "$failures" "$timings"
   say "$tier took $((SECONDS / 60)) min $((SECONDS % 60)) s"
   printf '%d passed, %d failed\n' "$passed" "$failed"
   ((failed == 0))
