@@ -102,8 +102,8 @@ class ManifestCommit {
     if (found_.newest().name == manifest_spare_name) VARVE_TRY(leave_slots());
     for (std::size_t i = 0; i < files_.size(); ++i) {
       VARVE_TRY_ASSIGN(files_[i], open(manifest_names[i]));
-      VARVE_TRY_ASSIGN(const FileStatus status, storage_.stat(manifest_names[i]));
-      sizes_[i] = whole_pages(status.size);
+      VARVE_TRY_ASSIGN(const std::uint64_t size, files_[i]->size());
+      sizes_[i] = whole_pages(size);
     }
     // A closed log may be a copy that nobody has synced. Recovery syncs the names of any other.
     const bool was_clean =
