@@ -41,12 +41,13 @@ TEST_CASE("raft: a group whose files were restored has later epochs", "[raft][ep
   const TempDir root;
   Machine machine;
   const fs::path path = machine.directory.path();
-  const bool is_imported = GENERATE(false, true);
-  CAPTURE(is_imported);
-  if (is_imported) {
+  const std::uint32_t imported_epoch = GENERATE(0u, 1u << 27, 1u << 31);  // at least; 0: no import
+  CAPTURE(imported_epoch);
+  if (imported_epoch != 0) {
     Options options;
     options.environment = std::make_shared<SettableEnvironment>(/*seed=*/1);
-    REQUIRE(open_log(root.path() / "plain", options).close());
+    while (open_log(root.path() / "plain", options).epoch().value < imported_epoch)
+      fs::remove(root.path() / "plain/.stamp");
     fs::remove(path);
     REQUIRE(raft::import_log(root.path() / "plain", path));
   }

@@ -85,7 +85,7 @@ class ReplicaHost {
   // The replica needs every tick again. Must not call it.
   virtual void on_wake() noexcept {}
 
-  // The least term for the first election after a replica was opened, at most clock_term_max. A
+  // The least term for the first election after a replica was opened, up to skipped_term_max(). A
   // floor that rises with time keeps terms from repeating after all replicas were restored.
   virtual std::uint64_t term_floor() { return 0; }
   // Whether it also applies to a group's very first election, since the group may be founded again.

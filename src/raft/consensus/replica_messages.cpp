@@ -4,12 +4,6 @@
 #include "raft/consensus/replica.hpp"
 
 namespace varve::inline v0::raft {
-namespace {
-
-// More elections than a replica can have missed: weeks of nothing else.
-constexpr std::uint64_t missed_terms_max = 1u << 24;
-
-}  // namespace
 
 // Another group may have a log with the same name. A new replica joins the first that contacts it.
 bool Replica::belongs_to(std::uint64_t group, const std::string& address) {

@@ -200,10 +200,10 @@ std::uint64_t Group::term_floor() {
   const auto seconds_since = [&](Timestamp then) {
     return then < date ? static_cast<std::uint64_t>((date - then) / seconds(1)) : 0;
   };
-  std::uint64_t floor = seconds_since(sys_days(year(2026) / 1 / 1));
+  const std::uint64_t floor = seconds_since(sys_days(year(2026) / 1 / 1));
   // An imported log's terms can be far ahead of that. They rise by the time that it stood still.
   if (floor < opened_term_ && floors_first_term() && last_append_ > Timestamp())
-    floor = opened_term_ + seconds_since(last_append_);
+    return opened_term_ + seconds_since(last_append_);
   return floor <= clock_term_max ? floor : 0;
 }
 

@@ -1,6 +1,7 @@
 // What replicas of one log say to each other, besides how it gets there.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -23,6 +24,14 @@ inline constexpr std::uint64_t term_max = 0xFFFFFFFF;
 
 // The highest term that a replica takes from the clock. Kafka's epochs have 31 bits.
 inline constexpr std::uint64_t clock_term_max = 1u << 30;
+
+// More elections than a replica can have missed: weeks of nothing else.
+inline constexpr std::uint64_t missed_terms_max = 1u << 24;
+
+// The highest term to which a replica may skip from `term`. An imported log can be beyond the clock.
+constexpr std::uint64_t skipped_term_max(std::uint64_t term) noexcept {
+  return std::min(term_max, std::max(clock_term_max, term + missed_terms_max / 2));
+}
 
 struct Member {
   std::uint64_t id = 0;

@@ -159,7 +159,8 @@ void GuardedEngine::receive(const Member& from, const RequestVote& message) {
 // 0: there is nothing to skip.
 std::uint64_t GuardedEngine::pending_floor() const {
   if (knew_leader_ || (tail_.last().term <= 1 && !context_.host.floors_first_term())) return 0;
-  const std::uint64_t floor = std::min(context_.host.term_floor(), clock_term_max);
+  const std::uint64_t floor =
+      std::min(context_.host.term_floor(), skipped_term_max(tail_.last().term));
   return floor > term() ? floor : 0;
 }
 
