@@ -185,6 +185,23 @@ TEST_CASE("stalled backup: every change finishes, and the backup is right", "[lo
   }
 }
 
+TEST_CASE("stalled backup: it ends beside a writer that keeps truncating", "[log][snapshot]") {
+  Subject subject(Kind::queue, make_memory_storage());
+  const State before(*subject.log);
+  const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
+  int truncations = 0;
+  to->on_call([&](StorageOp op, std::string_view name) {
+    if (op != StorageOp::sync || !name.ends_with(".log")) return;
+    REQUIRE(subject.log->truncate_suffix({48}));
+    REQUIRE((subject.append(2, "new") && subject.work(1)));
+    ++truncations;
+  });
+  subject.log->snapshot(*to, {.time_percent = 100}).value();
+  to->on_call({});
+  CHECK(truncations > 0);
+  CHECK((State(open_log(to)) == before));
+}
+
 // There a replica cuts files that the backup has mapped, and reuse depends on leases.
 TEST_CASE("stalled backup: the same with the files of a directory", "[log][snapshot]") {
   const Kind kind = GENERATE(Kind::queue, Kind::replica);

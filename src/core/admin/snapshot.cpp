@@ -144,6 +144,9 @@ class Snapshotter {
     if (!found.report.lost.empty()) return to_error(found.report.lost.front());
     manifest_ = std::move(found.manifest);
     generation_ = manifest_.generation;
+    if (!options_.offsets) {
+      VARVE_TRY_ASSIGN(first_pins_, read_pins_of(manifest_.epoch()));
+    }
     manifest_.dropped.clear();
     auto& segments = manifest_.segments;
     if (!segments.empty() && !segments.back().sealed) segments.pop_back();
@@ -183,12 +186,22 @@ class Snapshotter {
     return complete(found.end);
   }
 
-  // The pins are copied last. After a suffix truncation they would stand for other records.
-  Result<void> check_pins_fit(std::uint32_t epoch) const {
-    VARVE_TRY_ASSIGN(const PinList pins, read_all_pins(from_, manifest_.log));
+  // Nullopt if the suffix was truncated since `epoch`: they would stand for other records.
+  Result<std::optional<PinList>> read_pins_of(std::uint32_t epoch) const {
+    VARVE_TRY_ASSIGN(PinList pins, read_all_pins(from_, manifest_.log));
     VARVE_TRY_ASSIGN(const auto now, load_manifest(from_));
-    if (pins.empty() || !now || now->replicated || now->epoch() == epoch) return {};
-    return overtaken("the log's suffix was truncated during the copy; try again");
+    const bool fit = !now || now->replicated || now->epoch() == epoch;
+    return fit ? std::optional(std::move(pins)) : std::nullopt;
+  }
+
+  // The latest pins that fit the copied records. Earlier ones have passed what was deleted since.
+  Result<PinList> pins_to_copy(std::uint32_t epoch) const {
+    VARVE_TRY_ASSIGN(auto latest, read_pins_of(epoch));
+    if (latest) return *std::move(latest);
+    if (!first_pins_) return overtaken("the log's suffix was truncated during the copy; try again");
+    PinList pins = *first_pins_;
+    for (NamedPin& pin : pins) pin.offset = std::max(pin.offset, Offset{manifest_.start_offset});
+    return pins;
   }
 
   // Leaves out the segments that hold none of `wanted`.
@@ -485,8 +498,8 @@ class Snapshotter {
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) {
       VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
-      VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(from_, to_, manifest_));
-      VARVE_TRY(check_pins_fit(epoch - 1));
+      VARVE_TRY_ASSIGN(PinList pins, pins_to_copy(epoch - 1));
+      VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(std::move(pins), from_, to_, manifest_));
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
     }
@@ -506,6 +519,7 @@ class Snapshotter {
   std::uint64_t cuts_ = 0;        // of a replica, by then
   bool copies_;                   // as nothing can be shared, or is to be
   std::map<std::uint64_t, std::shared_ptr<SegmentFile>> held_{};  // by id: what is to be copied
+  std::optional<PinList> first_pins_{};
   SnapshotReport report_{};
   bool is_first_shared_ = false;
   std::uint64_t total_ = 0;        // bytes of all segments, as they were found

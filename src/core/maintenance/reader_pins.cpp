@@ -224,11 +224,11 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
   return store_reader_pin(storage, {removal_of(name)}, core.log);
 }
 
-Result<bool> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy) {
+Result<bool> copy_pins(PinList pins, StorageBackend& from, StorageBackend& to,
+                       const ManifestFacts& copy) {
   const LogId log = copy.log;
   VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(from));
   if (has_readers) VARVE_TRY(create_readers_file(to));
-  VARVE_TRY_ASSIGN(PinList pins, read_all_pins(from, log));
   lower_pins(pins, {copy.next_offset});
   // A reader's file marks the name as a reader's, and lets it commit on a full disk.
   PinList writers;

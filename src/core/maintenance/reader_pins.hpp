@@ -59,7 +59,8 @@ Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name);
 // Returns Errc::read_only unless the log has Options::reader_pins.
 Result<void> check_readers_may_pin(const StorageBackend& storage);
 
-// Copies all pins into a snapshot with that manifest. Returns whether it has got a PINS.
-Result<bool> copy_pins(StorageBackend& from, StorageBackend& to, const ManifestFacts& copy);
+// Copies the pins of `from` into a snapshot with that manifest. Returns whether it has got a PINS.
+Result<bool> copy_pins(PinList pins, StorageBackend& from, StorageBackend& to,
+                       const ManifestFacts& copy);
 
 }  // namespace varve::inline v0::detail
