@@ -39,7 +39,8 @@ void QuorumChange::confirm() {
   const bool sets_quorum =
       least_quorum() > before_ || std::ranges::any_of(request_.changes, names_quorum);
   if (request_.validate_only || !sets_quorum) return done_({});
-  deadline_ = Clock::now() + core_.options.request_timeout;
+  // The reply must arrive before a client gives up, which the command does after 10 s.
+  deadline_ = Clock::now() + core_.options.request_timeout / 3;
   confirmed_ = {core_.self()};
   ask_next();
 }
