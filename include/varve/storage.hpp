@@ -313,8 +313,9 @@ class StorageBackend {
   // another one skips epochs. With the default, only snapshot() and restore() make known copies.
   virtual std::uint64_t stamp() const { return 0; }
 
-  // Replaces the stamp, if there is room for that, and returns stamp(). A writer calls it under
-  // lock(), before its first change. It need not be durable: losing it only costs epochs.
+  // Replaces the stamp and returns stamp(), or after a failure a number that stamp() never returns.
+  // A writer calls it under lock(), before its first change and with each new epoch. It need not be
+  // durable: losing it only costs epochs.
   virtual std::uint64_t renew_stamp() { return stamp(); }
 };
 

@@ -140,6 +140,39 @@ TEST_CASE("epochs: a copy gets its own, in whatever state the log was", "[log][e
   CHECK(append_one(copy).value > first.value + skipped_min);
 }
 
+TEST_CASE("epochs: a copy of an open log does not get the epoch of a later truncation",
+          "[log][epoch]") {
+  const TempDir root;
+  const fs::path path = root.path() / "log";
+  Log log = open_log(path, small_log());
+  for (int i = 0; i < 2; ++i) REQUIRE(append_text(log, "order", {}));
+  copy_over(path, root.path() / "saved");
+  REQUIRE(log.truncate_suffix({1}));
+  const Epoch truncated = log.epoch();
+  REQUIRE(log.close());
+  for (const auto& file : fs::directory_iterator(path))
+    if (file.path().filename() != ".stamp") fs::remove(file.path());
+  fs::remove(root.path() / "saved/.stamp");
+  copy_over(root.path() / "saved", path);
+  CHECK(append_one(path).value > truncated.value + skipped_min);
+}
+
+TEST_CASE("epochs: a log whose stamp could not be made counts as a copy once", "[log][epoch]") {
+  const TempDir root;
+  const fs::path path = root.path() / "log";
+  Options earlier_release = small_log();
+  earlier_release.epoch = CopyEpoch::next;
+  append_one(path, earlier_release);
+  Log log = open_log(path, small_log());
+  fs::create_directory(path / ".stamp.new");  // as on a full disk, the file cannot be created
+  REQUIRE(append_text(log, "order"));
+  REQUIRE(log.close());
+  fs::remove(path / ".stamp.new");
+  const Epoch skipped = append_one(path);
+  CHECK(skipped.value > skipped_min);
+  CHECK(append_one(path) == skipped);
+}
+
 TEST_CASE("epochs: none is skipped in the original", "[log][epoch]") {
   const TempDir root;
   fs::path path = root.path() / "log";

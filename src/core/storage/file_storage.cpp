@@ -208,10 +208,11 @@ class FileStorage final : public StorageBackend {
     return use ? read_stamp(*directory_) : 0;
   }
 
-  // A log must work on a full disk, so errors are ignored.
+  // A log must work on a full disk. Its next writer then takes it for a copy.
   std::uint64_t renew_stamp() override {
-    if (const auto use = directory_->try_use()) (void)replace_stamp(*directory_);
-    return stamp();
+    constexpr std::uint64_t unmatched = 2;  // stamps are odd
+    const auto use = directory_->try_use();
+    return use && replace_stamp(*directory_) ? read_stamp(*directory_) : unmatched;
   }
 
   void close_descriptors() noexcept override {

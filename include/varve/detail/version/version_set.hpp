@@ -240,10 +240,13 @@ class VersionSet {
 
   Result<void> store(Manifest& manifest) VARVE_REQUIRES(locks.manifest) {
     manifest.generation = ++generation_;  // a failed write may have reached the disk too
-    // Each writer has its own stamp before it appends. A restore that overwrites the files in place
-    // would otherwise bring back a manifest whose stamp is still valid.
-    if (!stamp_ && draws_epochs(core.options)) stamp_ = core.storage->renew_stamp();
-    manifest.stamp = stamp_.value_or(manifest.stamp);
+    // Each writer and epoch has its own stamp before it gets records. A restore that overwrites the
+    // files in place would otherwise bring back a manifest whose stamp is still valid.
+    if (draws_epochs(core.options)) {
+      if (std::exchange(stamped_epoch_, manifest.epoch()) != manifest.epoch())
+        stamp_ = core.storage->renew_stamp();
+      manifest.stamp = stamp_;
+    }
     auto stored = commit_manifest(*core.storage, manifest, has_durable_names_);
     generation_ = manifest.generation;
     // A commit gives back room that is far more than it needs.
@@ -300,7 +303,8 @@ class VersionSet {
 
   const bool has_durable_names_;
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
-  std::optional<std::uint64_t> stamp_ VARVE_GUARDED_BY(locks.manifest);
+  std::optional<std::uint32_t> stamped_epoch_ VARVE_GUARDED_BY(locks.manifest);
+  std::uint64_t stamp_ VARVE_GUARDED_BY(locks.manifest) = 0;
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);
   std::atomic<std::uint64_t> room_{manifest_page_bytes};  // that rolls have reserved in each copy
 };
