@@ -238,7 +238,7 @@ class Log:
 
     @property
     def epoch(self) -> int:
-        """The epoch of new records: random at first, higher after a crash, truncation or restore."""
+        """The epoch of new records. It rises after a crash, a truncation or a restore."""
         return _native.epoch(self._log)
 
     def find_time(self, timestamp_ms: int) -> int:

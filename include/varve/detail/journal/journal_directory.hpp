@@ -110,7 +110,7 @@ class JournalDirectory {
   // error the log is still the journal.
   Result<void> commit_ring(std::uint64_t ring_id) {
     // The log's second copy would stand in for a damaged manifest of the ring.
-    const auto removed = storage_->remove(manifest_second_name);
+    auto removed = storage_->remove(manifest_second_name);
     if (!removed && !is_missing(removed.error())) return removed;
     VARVE_TRY(sync_names());
     VARVE_TRY(write_new_file(*storage_, manifest_new_name, encode_ring_manifest(ring_id)));

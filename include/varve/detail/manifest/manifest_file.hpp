@@ -285,9 +285,9 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
       (void)storage.remove(name);
     return stored;
   }
-  VARVE_TRY(keep_failure([&]() -> Result<void> {
-    VARVE_TRY(in_doubt(storage.rename(manifest_second_new_name, manifest_second_name)));
-    return in_doubt(storage.sync_names());
+  VARVE_TRY(keep_failure([&] {
+    auto renamed = storage.rename(manifest_second_new_name, manifest_second_name);
+    return in_doubt(renamed ? storage.sync_names() : std::move(renamed));
   }));
   (void)guarded([&] {
     if (storage.stat(manifest_spare_name)) (void)storage.remove(manifest_spare_name);
