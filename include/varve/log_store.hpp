@@ -41,8 +41,9 @@ VARVE_EXPORT Result<void> restart_at(Log& log, Offset offset);
 
 // Like Log::truncate_suffix, but it also erases the records from the files, and works on a full disk.
 // There it first removes the records after the batch that `new_end` splits, and uses their space for
-// the rest. So after a crash or Errc::no_space the log may end between `new_end` and its old end;
-// call this again then. While the log depends on a journal, that first step frees only whole segments.
+// the rest, and if need be that of indexes and of an unneeded checkpoint reserve. So after a crash or
+// Errc::no_space the log may end between `new_end` and its old end; call this again then, with the
+// same offset. While the log depends on a journal, that first step frees only whole segments.
 // Nothing may append meanwhile.
 //
 // Returns false if the records are removed, but some are still on the disk: it has no room for a copy

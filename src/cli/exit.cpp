@@ -60,6 +60,11 @@ Exit fail(const Error& error) {
   return exit_for(error);
 }
 
+Exit fail_to_free(const Error& error) {
+  if (error != Errc::no_space || detail::has_advice(error)) return fail(error);
+  return fail(detail::advised(error, "; delete or move another file on that disk, then try again"));
+}
+
 Exit fail_if_lost(const RecoveryReport& report) {
   Exit exit = Exit::ok;
   for (const Damage& one : report.lost) exit = fail({Errc::corrupt, to_text(one)});

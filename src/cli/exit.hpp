@@ -30,6 +30,9 @@ std::string explain(const Error& error);
 // Complains about the error and says how to end because of it.
 Exit fail(const Error& error);
 
+// The same for a command that frees disk space, which must not advise itself on a full disk.
+Exit fail_to_free(const Error& error);
+
 // The same because of what opening found lost, if there is any: for commands that do not show it.
 Exit fail_if_lost(const RecoveryReport& report);
 

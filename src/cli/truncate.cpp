@@ -2,6 +2,7 @@
 #include "truncate.hpp"
 
 #include <utility>
+#include <variant>
 
 #include <fmt/format.h>
 
@@ -102,14 +103,19 @@ Exit run(const TruncateCommand& command) {
   Options options = truncating(command.cipher);
   if (command.dry_run) options.access = Access::read_only;
   Result<Log> log = Log::open(command.directory, std::move(options));
-  if (!log) return fail(log.error());
+  if (!log) return fail_to_free(log.error());
   if (!command.dry_run) complain_of_torn(log->recovery());
   const Result<OffsetRange> deleted = plan_truncation(*log, *command.from);
   if (!deleted) return fail(deleted.error());
   Result<void> done = announce_truncation(
       *log, *deleted, "delete the records of " + command.directory.string(), command.dry_run);
+  // A count would start from the new end, even if only a part of the records is deleted.
+  if (done && std::holds_alternative<Last>(*command.from) && !deleted->empty())
+    announce(command.dry_run,
+             fmt::format("if this fails or is interrupted, repeat it with --from {}, not a count",
+                         deleted->begin.value));
   if (done && !command.dry_run) done = truncate_and_close(*log, deleted->begin);
-  if (!done) return fail(done.error());
+  if (!done) return fail_to_free(done.error());
   Output output;
   if (command.json)
     output.line(Json{{"dry_run", command.dry_run}, {"offsets", json_of(*deleted)}}.dump());

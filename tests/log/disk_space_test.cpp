@@ -204,7 +204,8 @@ TEST_CASE("disk space: an erasing truncation says what a full disk has left undo
     CHECK_FALSE(truncate_and_erase(log, {3100}).value());
     CHECK(log.end_offset() == Offset{3100});
   }
-  CHECK(fails_with(truncate_and_erase(log, {3020}), Errc::no_space, {"ends at 3050"}));
+  CHECK(fails_with(truncate_and_erase(log, {3020}), Errc::no_space,
+                   {"ends at 3050", "truncate from offset 3020"}));
   disk->empty();
   REQUIRE(truncate_and_erase(log, {3020}).value());
   check_holds_only(disk, {{0}, {3020}});

@@ -7,12 +7,15 @@
 #include <vector>
 
 #include "support/comes_true.hpp"
+#include "support/crash_copies.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
 #include "support/plain_manifest.hpp"
 #include "support/small_disk.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/inspect.hpp"
+#include "varve/log_store.hpp"
 
 namespace varve::test {
 namespace full_disk_tests {
@@ -222,6 +225,74 @@ TEST_CASE("full disk: a log of release 0.5 opens and is trimmed", "[log][no_spac
   Log opened = open_log(disk);
   CHECK(opened.end_offset() == log.end_offset());
   CHECK(opened.truncate_prefix(opened.segments()[1].offsets.begin));
+}
+
+// A closed log of four segments without that copy of its manifest.
+Files log_without(const std::string& name) {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage);
+  fill_segments(log, 4);
+  REQUIRE(log.close());
+  Files files = copy_files(*storage);
+  if (name == "MANIFEST.spare") files = with_plain_manifest(files);
+  files.erase(name);
+  return files;
+}
+
+TEST_CASE("full disk: a missing manifest file is made from another, with a crash at any step",
+          "[log][no_space]") {
+  const auto faulty = std::make_shared<FaultyStorage>(memory_with(
+      log_without(GENERATE(as<std::string>{}, "MANIFEST", "MANIFEST.2", "MANIFEST.spare"))));
+  const std::size_t count = read_values(open_log(faulty, read_only()), {0}).size();
+  const auto trim = [&](const FaultyDisk& inner) {
+    const auto disk = std::make_shared<SmallDisk>(inner, 0);
+    disk->overdraw(1U << 20U);  // no file can be created, whatever is deleted
+    Log log = open_log(disk);
+    REQUIRE(log.truncate_prefix({20}));
+    REQUIRE(read_values(log, {20}).size() == count - 20);
+  };
+  for (const FaultyDisk& left : crashes_during(*faulty, 2, [&] { trim(faulty); })) {
+    trim(left);
+    const VerifyReport report = verify(*left).value();
+    REQUIRE((report.intact() && report.repairable.empty()));
+  }
+}
+
+TEST_CASE("full disk: a file that a reader has is not taken over", "[log][no_space]") {
+  const auto disk = std::make_shared<SmallDisk>(memory_with(log_without("MANIFEST.2")), 0);
+  std::vector<std::unique_ptr<StorageFile>> held;
+  for (const FileEntry& entry : disk->list().value())
+    if (!entry.name.starts_with("MANIFEST"))
+      held.push_back(disk->open(entry.name, OpenMode::read).value());
+  disk->overdraw(1U << 20U);
+  Log log = open_log(disk);
+  CHECK(fails_with(log.truncate_prefix({20}), Errc::no_space, {"move another file"}));
+  held.clear();
+  CHECK(log.truncate_prefix({20}));
+}
+
+TEST_CASE("full disk: a truncation gives up a reserve, and can be repeated after any crash",
+          "[log][no_space]") {
+  const FaultyDisk faulty = make_faulty_disk();
+  const auto disk = std::make_shared<SmallDisk>(faulty, 4U << 20U);
+  const Options options{.background = Background::manual};
+  Log log = open_log(disk, options);
+  const std::string value(1000, 'x');
+  const std::vector<Record> batch(20, Record{.value = bytes(value)});
+  for (int i = 0; i < 4; ++i) REQUIRE(log.append(batch));
+  REQUIRE(log.roll());
+  REQUIRE(log.close());
+  log = open_log(disk, options);
+  const std::uint64_t reserve = disk->stat("CHECKPOINT.spare").value().size;
+  const std::uint64_t others = (4U << 20U) - *disk->available_bytes() - reserve;
+  disk->overdraw(4U << 20U, others);  // only the space of the reserve comes back
+  const auto crashed = crashes_during(*faulty, 1, [&] { truncate_and_erase(log, {50}).value(); });
+  CHECK(log.end_offset() == Offset{50});
+  for (const FaultyDisk& left : crashed) {
+    Log again = open_log(left, options);
+    REQUIRE(truncate_and_erase(again, {50}).value());
+    REQUIRE(read_values(again, {0}).size() == 50);
+  }
 }
 
 TEST_CASE("full disk: a reader leaves an unfinished spare alone", "[log][no_space][pin]") {

@@ -46,7 +46,7 @@ class Salvager {
           Errc::invalid_argument,
           storage_.describe() +
               " is a journal; salvage the logs that do not open without it, and then delete it");
-    VARVE_TRY_ASSIGN(const auto lock, storage_.lock());
+    VARVE_TRY_ASSIGN(const auto lock, lock_log(storage_));
     auto done = salvage_locked();
     if (!done) {  // there may have been no room for more: at least it takes none itself
       for (const std::string& name : made_) (void)storage_.remove(name);

@@ -45,8 +45,8 @@ Result<std::unique_ptr<StorageLock>> OpenWait::lock(StorageBackend& storage) {
   for (auto since = Clock::now();;) {
     VARVE_TRY_ASSIGN(const bool is_first, turn ? turn->has_come() : true);
     if (is_first != std::exchange(was_first, is_first)) since = Clock::now();
-    auto locked =
-        is_first ? storage.lock() : Error(Errc::locked, "another writer is waiting for the lock");
+    auto locked = is_first ? lock_log(storage)
+                           : Error(Errc::locked, "another writer is waiting for the lock");
     if (locked || locked.error() != Errc::locked) return locked;
     // A Log of this process may still be closing on the disposal thread.
     if (is_over()) return is_first && await_disposals() ? storage.lock() : std::move(locked);

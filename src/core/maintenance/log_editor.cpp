@@ -12,6 +12,7 @@
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/state/checkpoint_rules.hpp"
+#include "varve/detail/store/spare_file.hpp"
 #include "varve/detail/version/edits.hpp"
 
 namespace varve::inline v0::detail {
@@ -55,6 +56,19 @@ Result<SegmentPrefix> prepare_prefix(VersionSet& versions, const PausedEnd& paus
     new_end = prefix.shortened ? prefix.shortened->meta.end_offset : segment->end_offset;
   if (prefix.copy) VARVE_TRY(versions.sync_names());
   return prefix;
+}
+
+// Frees enough for the copy of a batch. Indexes can be rebuilt, but that takes time, so a large log
+// keeps the others. Returns whether there were any.
+bool remove_some_indexes(StorageBackend& storage) {
+  constexpr std::uint64_t enough_bytes = 4U << 20U;
+  std::uint64_t freed = 0;
+  for (const std::string& name : list_indexes(storage)) {
+    const auto status = storage.stat(name);
+    if (status && storage.remove(name)) freed += whole_pages(status->size);
+    if (freed >= enough_bytes) break;
+  }
+  return freed != 0;
 }
 
 }  // namespace
@@ -146,11 +160,17 @@ Result<bool> LogEditor::truncate_and_erase(Offset new_end) {
     VARVE_TRY(truncate_suffix(new_end, Copying::nothing));
     (void)reclaimer.erase_all();
     truncated = truncate_suffix(new_end, Copying::last_frame);
-    if (!truncated && truncated.error() == Errc::no_space)
+    const auto lacks_space = [&] { return !truncated && truncated.error() == Errc::no_space; };
+    if (lacks_space() && core.reserve.give_up())
+      truncated = truncate_suffix(new_end, Copying::last_frame);
+    if (lacks_space() && remove_some_indexes(*core.storage))
+      truncated = truncate_suffix(new_end, Copying::last_frame);
+    if (lacks_space())
       return advised(without_advice(truncated.error()),
                      "; the log ends at " + std::to_string(core.marks.end.load()) +
                          " now, and splitting its last batch takes a little disk space: free "
-                         "some, and try again");
+                         "some, and then truncate from offset " +
+                         std::to_string(new_end.value) + ", not by a count from the end");
   }
   if (!truncated) return truncated.error();
   const auto erased = reclaimer.erase_all();

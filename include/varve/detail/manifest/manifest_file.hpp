@@ -136,7 +136,8 @@ class ManifestCommit {
     return check_pages(*file, {0}, found_.newest().manifest);
   }
 
-  // An old log's MANIFEST.spare becomes the second file, because the disk may be full.
+  // The disk may be full. So an old log's MANIFEST.spare becomes the second file, and any missing
+  // file may be made from another one.
   Result<std::unique_ptr<StorageFile>> open(std::string_view name) {
     auto file = open_own_copy(storage_, name);
     if (file || !is_missing(file.error())) return file;
@@ -144,7 +145,11 @@ class ManifestCommit {
       VARVE_TRY(storage_.rename(manifest_spare_name, name));
       return open_own_copy(storage_, name);
     }
-    return storage_.open(name, OpenMode::create);
+    file = storage_.open(name, OpenMode::create);
+    if (file || file.error() != Errc::no_space) return file;
+    const std::uint64_t bytes = whole_pages(found_.newest().file.size());
+    VARVE_TRY(take_over_file(storage_, name, bytes, file.error()));
+    return open_own_copy(storage_, name);
   }
 
   // Returns the size of the new copies. It tries to keep room ahead, but needs only `least` bytes.
@@ -165,6 +170,10 @@ class ManifestCommit {
     for (const SegmentMeta& segment : manifest.segments) {
       if (room.has_value() || found_.are_equal()) break;
       if (storage_.remove(index_name({segment.base_offset}))) room = grow_to(least);
+    }
+    for (const std::string_view name : {spare_name, checkpoint_spare_name}) {
+      if (room.has_value() || found_.are_equal()) break;
+      if (shrink_if_exclusive(storage_, name, 0).value_or(false)) room = grow_to(least);
     }
     return room;
   }

@@ -52,6 +52,16 @@ class CheckpointReserve {
   // because a full disk may not give back what was just deleted.
   void release(const std::optional<CheckpointMeta>& old);
 
+  // Deletes a reserve that is kept only in case the log ever stores a checkpoint, and returns whether
+  // there was one. The next append renews it.
+  bool give_up() {
+    const std::lock_guard lock(mutex_);
+    if (is_lent_ || is_retired_ || is_needed() || !storage_.remove(checkpoint_spare_name))
+      return false;
+    state_ = State::missing;
+    return true;
+  }
+
   // The last step of closing. The file may then belong to another writer.
   void retire() {
     const std::lock_guard lock(mutex_);
@@ -72,6 +82,10 @@ class CheckpointReserve {
   }
 
   // These need mutex_.
+  bool is_needed() const {
+    return current_.facts()->checkpoint || options_.checkpoint_reserve_bytes != 0 ||
+           expected_growth_ != 0;
+  }
   std::optional<State> without_reserve() const;
   Result<void> grow();
 
@@ -133,9 +147,7 @@ inline void CheckpointReserve::release(const std::optional<CheckpointMeta>& old)
 // Options::reserve_bytes is one of too many to keep space for that.
 inline std::optional<CheckpointReserve::State> CheckpointReserve::without_reserve() const {
   if (is_retired_) return State::complete;
-  if (current_.facts()->checkpoint || options_.checkpoint_reserve_bytes != 0 ||
-      expected_growth_ != 0)
-    return std::nullopt;
+  if (is_needed()) return std::nullopt;
   const auto available = options_.reserve_bytes == 0 ? storage_.available_bytes() : std::nullopt;
   if (!available) return State::complete;
   return *available < ample_bytes ? std::nullopt : std::optional(State::not_yet);
