@@ -1,6 +1,8 @@
 // varve trim: forgets the oldest records of a log.
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
+#include <system_error>
 #include <vector>
 
 #include <fmt/format.h>
@@ -14,27 +16,52 @@
 #include "place.hpp"
 #include "segments.hpp"
 #include "terminal.hpp"
+#include "varve/inspect.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
 namespace {
 
-// The offset that a log is to start with so that what is kept has at least so many bytes, whole
-// segments gone.
-Offset start_keeping(const Log& log, std::uint64_t bytes) {
+// The last batch of the segment from which on it has at least so many bytes. This reads the log up to
+// there, and needs no codec or key.
+Result<Offset> batch_keeping(const TrimCommand& command, const SegmentInfo& segment,
+                             std::uint64_t bytes) {
+  Offset start = segment.offsets.begin;
+  const auto read = dump(command.directory, [&](const FrameInfo& frame) {
+    if (frame.file != segment.file) return frame.file < segment.file;
+    if (frame.position.value + bytes > segment.bytes) return false;
+    if (frame.state != FrameInfo::State::damaged) start = frame.base_offset;
+    return true;
+  });
+  if (!read) return read.error();
+  return start;
+}
+
+// The offset from which on the log has at least --keep-bytes. Only whole segments go, unless the disk
+// has no room for another one and they are the lesser part of the excess.
+Result<Offset> start_keeping(const Log& log, const TrimCommand& command) {
+  const std::vector<SegmentInfo> segments = log.segments();
+  std::uint64_t excess = bytes_of(segments) - std::min(bytes_of(segments), *command.keep_bytes);
+  std::uint64_t whole = 0;
   Offset start = log.start_offset();
-  std::uint64_t kept = 0;
-  std::vector<SegmentInfo> segments = log.segments();
-  std::reverse(segments.begin(), segments.end());
   for (const SegmentInfo& segment : segments) {
-    if (kept >= bytes) return std::max(start, segment.offsets.end);
-    kept += segment.bytes;
+    if (segment.bytes > excess) {
+      std::error_code unknown;
+      const auto space = std::filesystem::space(command.directory, unknown);
+      if (unknown || space.available >= segment.bytes || excess <= whole) break;
+      const auto inside = batch_keeping(command, segment, segment.bytes - excess);
+      if (!inside) return inside;
+      return std::max(start, *inside);
+    }
+    excess -= segment.bytes;
+    whole += segment.bytes;
+    start = std::max(start, segment.offsets.end);
   }
   return start;
 }
 
 Result<Offset> new_start(const Log& log, const TrimCommand& command) {
-  if (command.keep_bytes) return start_keeping(log, *command.keep_bytes);
+  if (command.keep_bytes) return start_keeping(log, command);
   return offset_of(log, *command.before);
 }
 
@@ -121,7 +148,7 @@ Exit run(const TrimCommand& command) {
   options.reuse_segments = false;  // so that the records are erased before the command ends
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   Result<Log> log = Log::open(command.directory, options);
-  if (!log) return fail(log.error());
+  if (!log) return fail_to_free(log.error());
   if (!command.dry_run) complain_of_torn(log->recovery());
   if (const auto own = check_own(*log); !own) return fail(own.error());
   const Result<Offset> start = new_start(*log, command);
@@ -141,12 +168,13 @@ Exit run(const TrimCommand& command) {
   Result<void> done;
   if (!command.dry_run) {
     done = log->truncate_prefix(*start);
-    if (!done && log->start_offset() < *start) return fail(done.error());
+    if (!done && log->start_offset() < *start) return fail_to_free(done.error());
     if (!done && done.error() == Errc::no_space) {
       complain(
           "warning: some of the deleted records may still be in the first segment, because the "
           "disk has no room for a copy of its rest; they leave with that segment, or with the "
-          "next trim that has room");
+          "next trim that has room. Most of their space is free now, unless a reader has that file "
+          "open or a backup links it");
       done = {};
     }
     if (done) done = log->close();
@@ -154,7 +182,7 @@ Exit run(const TrimCommand& command) {
   Output output;
   print(trimmed, command, output);  // also if the records are removed, but not erased
   const auto printed = output.finish(Exit::ok);
-  return done ? printed : fail(done.error());
+  return done ? printed : fail_to_free(done.error());
 }
 
 }  // namespace varve::cli

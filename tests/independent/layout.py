@@ -14,6 +14,7 @@ LEAST_I64 = -(1 << 63)
 SEGMENT_HEADER_SIZE = 4096
 FRAME_HEADER_SIZE = 56
 INDEX_HEADER_SIZE = 64
+HOLE_GAP_AT = 4184
 SEGMENT_BEGIN, SEGMENT_END, GAP = 1, 2, 3
 CONTROL_FIELDS = {SEGMENT_BEGIN: 3, SEGMENT_END: 0, GAP: 2}
 COMPRESSED_FLAG, CONTROL_FLAG, COMPACTED_FLAG, ENTRY_FLAGS = 2, 4, 16, 68
@@ -364,6 +365,7 @@ class Frame:
     sequences: int = 0  # numbers that it takes up
     control: int | None = None  # if it shapes the segment
     fields: tuple[int, ...] = ()
+    hole_end: int = 0  # of the gap before a hole: where the next frame is
 
     @property
     def is_place_of_next(self) -> bool:
@@ -414,6 +416,10 @@ def read_frame(data: bytes, pos: int, salt: int) -> Frame:
         require(header.count == 0, "an entry of the replicator's own has records")
         frame.sequences = 1
     elif header.flags & CONTROL_FLAG:
+        if pos == HOLE_GAP_AT and len(body) == 32 and number_at(body, 0, 4) == GAP:
+            body, frame.hole_end = body[:24], number_at(body, 24, 8)
+            fits = frame.end <= frame.hole_end <= len(data) and frame.hole_end % 8 == 0
+            require(fits, "a hole does not end in its segment")
         frame.control, frame.fields = read_control_body(body, header)
     elif header.flags & COMPRESSED_FLAG:
         native, base_time, newest = decompress_body(body, header)

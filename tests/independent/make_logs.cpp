@@ -12,6 +12,7 @@
 #include <iostream>
 #include <iterator>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <random>
 #include <string>
@@ -21,6 +22,7 @@
 
 #include "support/lone_replicator.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/varve.hpp"
 
 namespace {
@@ -106,6 +108,13 @@ varve::Log open(const std::filesystem::path& directory, std::uint64_t first_offs
   options.first_offset = {first_offset};
   return varve::Log::open(directory, options).value();
 }
+
+// A trim then leaves a hole in the first segment.
+class ShortDisk final : public varve::ForwardingStorage {
+ public:
+  using ForwardingStorage::ForwardingStorage;
+  std::optional<std::uint64_t> available_bytes() const noexcept override { return 0; }
+};
 
 // A replicated log, by a replicator that agrees with itself. Of each hundred records some were
 // others before, which it took back; there are entries of its own among them; the last ones are not
@@ -324,6 +333,17 @@ int main(int argc, char** argv) {
     log.checkpoint({1000}, varve::Bytes()).value();
     append(log, 10);
     ::_exit(0);
+  });
+  write_log(root / "hole", [](const auto& directory) {
+    varve::Log log = varve::Log::open(directory).value();
+    append(log, 4000);
+    log.close().value();
+    const auto disk =
+        std::make_shared<ShortDisk>(varve::open_file_storage(directory, false).value());
+    log = varve::Log::open(disk).value();
+    log.truncate_prefix({3000}).value();
+    append(log, 10);
+    log.close().value();
   });
   write_log(root / "last", [](const auto& directory) {
     varve::Log log = open(directory, varve::offset_max.value - 10);

@@ -40,6 +40,8 @@ class Walk:
     pos: int = SEGMENT_HEADER_SIZE
     newest: int = LEAST_I64
     last: Frame | None = None
+    hole_end: int = 0
+    has_gap: bool = False  # its records may have had the greatest timestamp
     # By position, what an index says of a frame: its base offset, the greatest timestamp before it.
     frames: dict[int, tuple[int, int]] = field(default_factory=dict)
 
@@ -156,7 +158,9 @@ class LogReader:
                 walk.newest = max(walk.newest, record.timestamp)
                 yield Read(offset, frame.header.epoch, record)
             self.go_on_after(frame)
-            walk.pos, walk.last = frame.end, frame
+            walk.pos, walk.last = frame.hole_end or frame.end, frame
+            walk.hole_end = walk.hole_end or frame.hole_end
+            walk.has_gap |= frame.control == GAP
         if end is not None and walk.pos != end:
             raise Damage(segment.name, walk.pos, "the segment ends too early")
         self.check_index(walk)
@@ -178,6 +182,7 @@ class LogReader:
         if frame.control == GAP:
             offset, sequence = frame.fields
             require(offset >= self.offset and sequence >= self.sequence, "a gap goes backwards")
+            require(not frame.hole_end or offset <= self.manifest.start_offset, "a hole reaches beyond the log's start")
         if segment.salvaged and frame.control is not None:
             return  # whoever wrote it did not know of a time or an epoch
         require(header.append_time >= self.append_time, "a frame is older than the one before it")
@@ -209,7 +214,7 @@ class LogReader:
         segment, rest = walk.segment, walk.pos
         if (self.offset, self.sequence) != (entry.end_offset, entry.end_sequence):
             raise Damage(segment.name, rest, "it does not end with what the manifest says")
-        if walk.newest > entry.newest or walk.newest < entry.newest and not segment.salvaged:
+        if walk.newest > entry.newest or walk.newest < entry.newest and not segment.salvaged and not walk.has_gap:
             raise Damage(segment.name, rest, "its greatest timestamp is not what the manifest says")
         if entry.sealed and not walk.ended or not entry.sealed and self.manifest.truncating:
             return  # what was being written, or is taken back, stands after the end
@@ -241,7 +246,10 @@ class LogReader:
         last_position = 0
         for i, (base_offset, position, newest) in enumerate(index.entries):
             fits = last_position < position < index.segment_end
-            if not fits or walk.frames.get(position) != (base_offset, newest):
+            found = walk.frames.get(position)
+            if found and walk.hole_end:
+                found = (found[0], max(found[1], newest))
+            if not fits or position >= walk.hole_end and found != (base_offset, newest):
                 raise Damage(name, INDEX_HEADER_SIZE + 24 * i, "an entry does not fit the segment's frames")
             last_position = position
 

@@ -81,6 +81,16 @@ class IndependentReader(unittest.TestCase):
             with self.subTest(log=log.name):
                 self.check_same(log)
 
+    def test_hole(self) -> None:
+        log = shutil.copytree(self.made / "hole", self.new_directory(), dirs_exist_ok=True)
+        reader = LogReader(load(log))
+        self.assertEqual(len(list(reader.records())), 1010)
+        self.assertGreater(next(iter(reader.walks.values())).hole_end, 100_000)
+        varve("truncate", log, "--from", 3500)
+        self.assertEqual(len(self.check_same(log)), 500)
+        varve("compact", log)
+        self.check_same(log)
+
     def test_checkpoints(self) -> None:
         for name, offset, state in (("checkpoint", 300, b"s" * 150_000), ("checkpoint-beyond-end-killed", 1000, b"")):
             with self.subTest(log=name):

@@ -183,6 +183,30 @@ TEMPLATE_TEST_CASE("large files: a truncation needs no room for a copy", "[no_sp
   });
 }
 
+TEMPLATE_TEST_CASE("large files: a trim inside the only segment frees space", "[no_space][linux]",
+                   OnExt4, OnXfs) {
+  const bool by_checkpoint = GENERATE(false, true);
+  for_each_kind<TestType>([&](const Volume& volume, Kind kind, Restart restart) {
+    if (kind == Kind::replicated) return;  // it frees only whole segments
+    Service service(volume, kind);
+    service.run(
+        restart, [&] { service.append(records); }, [&] { volume.fill(); });
+    // The first trim frees more than root's reserve on ext4, so that appends get some of it.
+    for (const std::uint64_t start : {1750U, 2450U}) {
+      volume.fill();
+      const std::uint64_t before = volume.used_bytes("log");
+      if (by_checkpoint)
+        service.log().checkpoint({start}, bytes("state")).value();
+      else
+        service.log().truncate_prefix({start}).value();
+      REQUIRE(volume.used_bytes("log") + 2'000'000 < before);
+      REQUIRE(verify(volume.path("log")).value().intact());
+      require_intact(service.log());
+      if (start == 1750) require_takes_appends(service.log());
+    }
+  });
+}
+
 // Up to about ten names are in the inode on XFS, and about a hundred in one block.
 TEMPLATE_TEST_CASE("full volume: a reserved checkpoint fits a directory of any size",
                    "[no_space][linux]", OnExt4, OnXfs) {

@@ -1,6 +1,7 @@
 """The command frees a real file system that is full, and needs no room for a copy."""
 
 import contextlib
+import itertools
 import os
 import shutil
 import subprocess
@@ -35,6 +36,20 @@ def fill(volume, left_bytes=0):
             os.posix_fallocate(other.fileno(), other.tell(), most)
         while left_bytes == 0:
             other.write(bytes(4096))
+
+
+def fill_with_files(volume):
+    """Until no file can be created either."""
+    for _ in range(3):
+        fill(volume)
+        subprocess.run(["sync", "--file-system", volume], check=True)
+    with contextlib.suppress(OSError):
+        for number in range(200):
+            (volume / f"small{number}").write_text("x")
+
+
+def used_bytes(log):
+    return sum(file.stat().st_blocks * 512 for file in log.glob("*.log"))
 
 
 def stored_bytes(log):
@@ -82,6 +97,60 @@ class FullVolume(unittest.TestCase):
             self.assertNotIn("warning", varve("trim", log, "--before", RECORDS).stderr)
             self.assertEqual(stored_bytes(log), 0)
         self.on_each_volume(test)
+
+    def test_trim_inside_a_segment(self):
+        def test(volume, log):
+            varve("append", log, text=LINES)
+            fill_with_files(volume)
+            varve("trim", log, "--keep-bytes", "7MiB")
+            self.assertTrue(7 * MIB <= used_bytes(log) < 7.2 * MIB, used_bytes(log))
+            fill(volume)
+            varve("trim", log, "--before", 5500)
+            self.assertLess(used_bytes(log), 4.6 * MIB)
+            fill(volume)
+            self.assert_has(log, 5500, RECORDS)
+            varve("trim", log, "--before", -10)
+            self.assertLess(used_bytes(log), MIB)
+            self.assert_has(log, RECORDS - 10, RECORDS)
+            varve("append", log, text=LINES[:1001 * 1000])
+        self.on_each_volume(test)
+
+    def test_trim_leaves_a_linked_file_alone(self):
+        def test(volume, log):
+            varve("append", log, text=LINES)
+            link = volume / "link"
+            link.hardlink_to(next(log.glob("*.log")))
+            before = link.read_bytes()[:9 * MIB]
+            fill(volume)
+            self.assertIn("a backup links it", varve("trim", log, "--before", 3000).stderr)
+            self.assertTrue(link.read_bytes()[:9 * MIB] == before)
+            link.unlink()
+            varve("trim", log, "--before", 3000)
+            self.assertLess(used_bytes(log), 7 * MIB)
+        self.on_each_volume(test)
+
+    def test_truncate_by_count(self):
+        def test(volume, log):
+            varve("append", log, text=LINES)
+            fill_with_files(volume)
+            plan = varve("truncate", log, "--from", -10).stderr
+            self.assertIn(f"repeat it with --from {RECORDS - 10}", plan)
+            self.assert_has(log, 0, RECORDS - 10)
+        self.on_each_volume(test)
+
+    def test_missing_file(self):
+        commands = [("trim", "--before", 3000), ("truncate", "--from", 7001), ("salvage",)]
+        for name, (command, *flags) in itertools.product(["MANIFEST.2", "LOCK"], commands):
+            def test(volume, log):
+                varve("append", log, "--segment-bytes", "4MiB", text=LINES)
+                (log / name).unlink()
+                fill_with_files(volume)
+                varve(command, log, *flags)
+                self.assertTrue((log / name).exists())
+                self.assert_has(log, 3000 if command == "trim" else 0,
+                                7001 if command == "truncate" else RECORDS)
+            with self.subTest(missing=name, command=command):
+                self.on_each_volume(test)
 
     def test_restore_until(self):
         def test(volume, log):

@@ -91,7 +91,17 @@ class Joiner {
   // replicas begin their segments at different offsets. Returns from where `part` is needed.
   Result<std::uint64_t> make_way(const Manifest& part, StorageBackend& from) {
     const SegmentMeta& first = part.segments.front();
-    const std::uint64_t base = first.base_offset;
+    VARVE_TRY_ASSIGN(const auto file, map_listed(from, first, part.log));
+    MappedSource source = file->source({first.end_position});
+    const FrameReader frames(source, file->header.salt);
+    VARVE_TRY_ASSIGN(Frame frame, frames.read(hole_gap_at));
+    // Earlier snapshots may have the records that this one has trimmed.
+    std::uint64_t base = first.base_offset;
+    if (const auto gap = frame.good() ? parse_gap(frame) : std::nullopt;
+        gap && gap->next_offset <= part.start_offset) {
+      base = gap->next_offset;
+      VARVE_TRY_ASSIGN(frame, frames.read(frame.end()));
+    }
     const Error misfit(Errc::invalid_argument,
                        from.describe() + ": its first segment begins at offset " +
                            std::to_string(base) + ", but the snapshot before it ends at " +
@@ -103,16 +113,12 @@ class Joiner {
       (void)to_.remove(index_name({joined_.segments.back().base_offset}));
       joined_.segments.pop_back();
     }
-    if (joined_.segments.empty() || joined_.segments.back().end_offset == base) return base;
+    if (joined_.segments.empty()) return first.base_offset;
+    if (joined_.segments.back().end_offset == base) return base;
     VARVE_TRY_ASSIGN(bool fits, shorten(joined_.segments.back(), base));
     if (fits) return base;
     if (!first.is_compacted()) return misfit;
     // Its first batch may have lost the records below its start. The whole one stays instead.
-    VARVE_TRY_ASSIGN(const auto file, map_listed(from, first, part.log));
-    MappedSource source = file->source({first.end_position});
-    VARVE_TRY_ASSIGN(
-        const Frame frame,
-        FrameReader(source, file->header.salt).read({segment_header_bytes + begin_frame_bytes}));
     if (frame.good() && frame.end_offset() > base) {
       VARVE_TRY_ASSIGN(fits, shorten(joined_.segments.back(), frame.end_offset()));
     }

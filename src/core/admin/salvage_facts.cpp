@@ -45,7 +45,9 @@ class FactFinder {
 
   Result<void> read_start() {
     const auto& segments = found_.segments;
-    if (!segments.empty()) facts_.start_offset = segments.front().meta.base_offset;
+    if (!segments.empty())  // the examination has found the start that a hole proves
+      facts_.start_offset =
+          std::max(segments.front().meta.base_offset, found_.manifest.start_offset);
     if (!is_regular(start_name)) return {};
     VARVE_TRY_ASSIGN(const auto hint, read_start_hint(storage_, log_));
     if (!hint) return {};

@@ -9,6 +9,10 @@ Result<void> leave_out_head(StorageBackend& copy, Manifest& manifest, const Opti
   if (manifest.segments.empty()) return {};
   SegmentMeta& first = manifest.segments.front();
   const std::uint64_t start = manifest.start_offset;
+  if (const auto file = map_listed(copy, first, manifest.log);
+      file && (*file)->hole.next_offset > start)
+    return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                 first.name() + ": the segment was trimmed during the copy; try again");
   if (first.base_offset >= start || first.end_offset <= start) return {};
   const auto made =
       copy_without_head(copy, manifest.log, log_options, first, start, copy, manifest.log);

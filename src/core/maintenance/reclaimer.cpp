@@ -69,6 +69,7 @@ bool Reclaimer::free_now() {
   bool freed = (sealed && trimmer_.drop_spent()) || core_.marks.start.load() != start;
   freed = remove_dropped() || freed;
   freed = space_.free_now() || freed;
+  freed = free_head(/*is_full=*/true) || freed;
   return (!space_.due_tails(/*all=*/true, ignored).empty() && erase_tails()) || freed;
 }
 
@@ -76,7 +77,11 @@ Result<void> Reclaimer::finish_trim() {
   remove_dropped();
   hand_over();
   // A replica's entries must first be released, so the background does it there.
-  if (!space_.erases_at_once() || core_.replicated) return {};
+  if (core_.replicated) return {};
+  if (!space_.erases_at_once()) {
+    (void)guarded([&] { free_head(/*is_full=*/false); });
+    return {};
+  }
   auto erased = erase_head(/*waits=*/true);
   if (erased || core_.failure.happened()) return erased;
   return prefixed("the records are removed, but still on the disk: ", erased.error());
@@ -211,6 +216,7 @@ Result<void> Reclaimer::erase_tail(const SegmentMeta& segment) {
       (erased.error() != Errc::no_space ||
        !shrink_if_exclusive(storage, segment.name(), segment.end_position).value_or(false)))
     return erased;
+  if (punched_id_ == segment.id) punched_id_ = 0;  // a copy has zeros in place of the hole
   space_.note_tail_erased(segment.id);
   return versions_.sync_names();
 }
@@ -234,7 +240,49 @@ Result<void> Reclaimer::erase_head(bool waits) {
   return rewrite_head();
 }
 
+// On a short disk, gives back the space of the trimmed frames in the first segment, and returns
+// whether it has. A replica serves and repairs its entries by walking whole segments, so it keeps
+// them.
+bool Reclaimer::free_head(bool is_full) {
+  constexpr std::uint64_t worth_bytes_min = 32U << 10U;
+  if (core_.replicated || core_.failure.happened()) return false;
+  const auto version = versions_.current();
+  const std::uint64_t start = version->facts->start_offset;
+  if (version->segments->sealed.size() == version->rolled.size()) return false;
+  const SegmentMeta first = version->segments->sealed.front();
+  if (first.base_offset >= start || first.end_offset <= start) return false;
+  const std::uint64_t available =
+      is_full ? 0 : core_.storage->available_bytes().value_or(first.end_position);
+  if (available >= first.end_position) return false;
+  const auto head = [&]() -> Result<TrimmedHead> {
+    VARVE_TRY_ASSIGN(const Segment segment, core_.segments.open(first));
+    return find_trimmed_head(segment, start);
+  }();
+  if (!head) return false;
+
+  const std::lock_guard freeing(freeing_);
+  // The threshold keeps a log that is trimmed after every record from syncing each time.
+  const Position freed = punched_id_ == first.id ? punched_end_ : hole_begin;
+  if (is_closed_ || head->end < freed + std::max(worth_bytes_min, available / 32)) return false;
+  const MutexLock lock(versions_.locks.change);
+  if (versions_.is_retired() || core_.current.list()->find(first.base_offset) != first)
+    return false;
+  core_.segments.forget({first});
+  if (!punch_head(*core_.storage, core_.log, first, *head).value_or(false)) return false;
+  punched_id_ = first.id;
+  punched_end_ = head->end;
+  return true;
+}
+
+// A hole leaves the trimmed records of the start's own frame, but may make room for the copy.
 Result<void> Reclaimer::rewrite_head() {
+  auto replaced = replace_head();
+  if (replaced || replaced.error() != Errc::no_space || !free_head(/*is_full=*/true))
+    return replaced;
+  return replace_head();
+}
+
+Result<void> Reclaimer::replace_head() {
   const std::lock_guard freeing(freeing_);
   const auto version = versions_.current();
   const std::uint64_t start = version->facts->start_offset;

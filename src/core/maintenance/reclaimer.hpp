@@ -55,7 +55,9 @@ class Reclaimer {
   void erase_reused(Deadline& next);
   Result<void> erase_tail(const SegmentMeta& segment);
   Result<void> erase_head(bool waits);
+  bool free_head(bool is_full);
   Result<void> rewrite_head() VARVE_REQUIRES(versions_.locks.compaction);
+  Result<void> replace_head() VARVE_REQUIRES(versions_.locks.compaction);
 
   VersionSet& versions_;
   Appender& appender_;
@@ -65,6 +67,9 @@ class Reclaimer {
   DiskSpace& space_ = core_.space;
   std::mutex freeing_;      // after `compaction`, and before `change`
   bool is_closed_ = false;  // under freeing_; the files may belong to another writer by now
+  // Under freeing_: the segment in which this writer has last made a hole, and the hole's end.
+  std::uint64_t punched_id_ = 0;
+  Position punched_end_{};
   std::atomic<std::size_t> failed_removals_{0};
   std::atomic<Steady::time_point> next_removal_{};
   std::atomic<Steady::time_point> next_erasure_{};

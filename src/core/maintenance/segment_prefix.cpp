@@ -1,6 +1,7 @@
 #include "maintenance/segment_prefix.hpp"
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
@@ -13,7 +14,10 @@
 #include "varve/detail/segment/segment_output.hpp"
 #include "varve/detail/segment/segment_tail.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/spare_file.hpp"
+#include "varve/detail/store/store.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -267,7 +271,8 @@ Result<Rewritten> copy_prefix(LogCore& core, const Segment& from, const SegmentM
 // does not matter.
 Result<Frame> first_kept(const Segment& segment, const FrameReader& frames, std::uint64_t start) {
   const auto entry = segment.find(Offset{start - 1});
-  for (Position at{entry ? entry->position : segment_header_bytes};;) {
+  const Position first = std::max(Position{segment_header_bytes}, segment.file()->hole.end);
+  for (Position at = entry ? Position{entry->position} : first;;) {
     VARVE_TRY_ASSIGN(const auto frame, frames.probe(at, segment.end()));
     if (!frame || frame->header.base_offset > start)
       return advised(damage_error(segment.meta().name(), "the first record is damaged"),
@@ -278,6 +283,20 @@ Result<Frame> first_kept(const Segment& segment, const FrameReader& frames, std:
       return *frame;
     at = frame->good() ? frame->end() : frame->position + frame_alignment;
   }
+}
+
+// Returns once the disk has it. It overwrites trimmed frames only.
+Result<void> store_hole_gap(const SegmentFile& segment, const TrimmedHead& head) {
+  std::array<std::byte, hole_body_bytes> body{};
+  std::ranges::copy(encode(head.next), body.begin());
+  store_le(body.data() + gap_body_bytes, head.end.value);
+  std::vector<std::byte> gap;
+  put_frame(gap, FrameFields::like(head.begin, flag_control), body, BodySum(body), 0,
+            sync_lag_unknown, segment.header.salt, hole_gap_at);
+  std::vector<std::byte> page(whole_pages(1));
+  VARVE_TRY(segment.file->read_at({segment_header_bytes}, page));
+  std::ranges::copy(gap, page.begin() + begin_frame_bytes);
+  return store_checked(*segment.file, {segment_header_bytes}, page);
 }
 
 }  // namespace
@@ -369,6 +388,43 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
   meta.end_position = static_cast<std::uint32_t>(output.position().value);
   meta.newest_ms = output.newest_ms();
   return std::optional(std::move(made));
+}
+
+Result<TrimmedHead> find_trimmed_head(const Segment& segment, std::uint64_t start) {
+  const SegmentFrames frames = segment.frames();
+  VARVE_TRY_ASSIGN(const Frame begin, frames.read({segment_header_bytes}));
+  if (!begin.good() || !parse_begin(begin))
+    return damage_error(segment.meta().name(), "the first frame is damaged");
+  VARVE_TRY_ASSIGN(const Frame kept, first_kept(segment, frames.reader(), start));
+  return TrimmedHead{begin.header, {kept.header.base_offset, kept.header.sequence}, kept.position};
+}
+
+Result<bool> punch_head(StorageBackend& storage, LogId log, const SegmentMeta& segment,
+                        const TrimmedHead& head) {
+  // Readers map these bytes and the word before the next frame, and on tmpfs a hole takes space when
+  // it is mapped.
+  constexpr Position keeps_until{20U << 10U};
+  constexpr std::uint64_t page_bytes = 4096;
+  const Position keeps_from{(head.end.value - frame_alignment) / page_bytes * page_bytes};
+  if (keeps_from <= keeps_until) return false;
+  const auto open = [&] {
+    return SegmentFile::open(storage, segment.name(), OpenMode::write, log, segment.id);
+  };
+  VARVE_TRY_ASSIGN(auto opened, open());
+  if (!is_exclusive(*opened->file)) return false;
+  VARVE_TRY(store_hole_gap(*opened, head));
+
+  // Whoever opens the file after this check finds the gap. The object has a second descriptor from
+  // its direct write, which would count as another user.
+  opened.reset();
+  VARVE_TRY_ASSIGN(opened, open());
+  StorageFile& file = *opened->file;
+  if (!is_exclusive(file)) return false;
+  VARVE_TRY(file.erase(keeps_until, keeps_from));
+  VARVE_TRY(file.write_zeros(hole_begin, keeps_until));
+  VARVE_TRY(file.write_zeros(keeps_from, head.end));
+  VARVE_TRY(file.sync());
+  return true;
 }
 
 Result<void> finish_shortened(LogCore& core, const SegmentPrefix& prefix) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/detail/version/rewritten.hpp"
@@ -63,6 +64,21 @@ Result<std::optional<Rewritten>> copy_without_head(StorageBackend& storage, LogI
                                                    const SegmentMeta& segment, std::uint64_t start,
                                                    StorageBackend& to, LogId to_log,
                                                    bool is_replica = false);
+
+// The frames of a sealed segment that lie wholly below the log's start.
+struct TrimmedHead {
+  FrameHeader begin{};  // of the segment's first frame
+  GapBody next{};
+  Position end{};
+};
+
+// `start` is inside the segment. Errors: Errc::corrupt, or the storage's.
+Result<TrimmedHead> find_trimmed_head(const Segment& segment, std::uint64_t start);
+
+// Turns those frames into a hole, which needs no free space. The start is durable. Returns false if
+// the file has another link, descriptor or mapping. It may be repeated, and must be after a crash.
+Result<bool> punch_head(StorageBackend& storage, LogId log, const SegmentMeta& segment,
+                        const TrimmedHead& head);
 
 // Once the manifest lists the shortened segment: writes its index, and renames its new file or tells
 // DiskSpace of its tail. Does not sync the name.

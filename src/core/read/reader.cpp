@@ -248,7 +248,14 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
     auto moved = advance();
     if (!moved.has_value()) {
       const auto& lost = detail::facts_of(moved.error()).damaged;
-      return lost ? lose(moved.error().context(), *lost) : moved.error();
+      if (lost) return lose(moved.error().context(), *lost);
+      // A segment's hole may tell of a trim before the manifest is read again.
+      const auto& file = cursor_.segment().file();
+      if (file && next() < file->hole.next_offset) {
+        VARVE_TRY(detail::look_again(*core_));
+        if (is_before_start()) return out_of_range();
+      }
+      return moved.error();
     }
     if (*moved) return moved;
     if (cursor_.at_limit()) {

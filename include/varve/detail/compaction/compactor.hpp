@@ -219,7 +219,11 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
     const auto frame = walk.read();
     if (!frame && frame.error() == Errc::unsupported_format) return false;
     if (!frame) return frame.error();
-    if (!frame->good() || control_kind(*frame) == ControlKind::gap) return false;
+    if (!frame->good()) return false;
+    // A gap stands for lost records, unless they are trimmed anyway.
+    if (const auto gap = parse_gap(*frame);
+        gap && (core_.replicated || gap->next_offset > core_.marks.start.load()))
+      return false;
     VARVE_TRY_ASSIGN(const bool more, visit(*frame));
     if (!more) return true;
     walk.accept(*frame);
@@ -470,7 +474,7 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
                              judge_.judge(*plain, sealed_[i], plans_[i].tombstones_may_go, judged));
             if (!known) return false;
             VARVE_TRY(judge_.batches().write(merger, frame, *plain, judged));
-          } else if (from.is_entry() || ends) {
+          } else if (from.is_entry() || ends || parse_gap(frame)) {
             // An entry of a log that was replicated has a number of its own. The end says when the
             // last record came; where there was none, nothing here does.
             VARVE_TRY(merger.flush());

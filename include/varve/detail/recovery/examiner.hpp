@@ -59,6 +59,7 @@ class Examiner {
     VARVE_TRY(scan_all());
     if (stopped_) return std::move(found_);
     classify();
+    start_after_holes();
     if (found_.manifest.replicated) VARVE_TRY(check_replica_state());
     return std::move(found_);
   }
@@ -299,6 +300,17 @@ class Examiner {
         (defect.durable ? in->damage : in->torn).push_back(defect.damage);
       else if (!is_unreadable_segment(defect.damage.offsets))
         (defect.durable ? found_.damage : found_.torn).push_back(defect.damage);
+    }
+  }
+
+  // A hole is made only below a durable start, so it proves that start.
+  void start_after_holes() {
+    for (const ExaminedSegment& segment : found_.segments) {
+      if (segment.scan.trimmed_below <= found_.manifest.start_offset) continue;
+      found_.manifest.start_offset = segment.scan.trimmed_below;
+      if (!found_.manifest_rebuilt)
+        found_.damage.push_back(file_damage(
+            manifest_name, "an older copy: the log was trimmed beyond the start that it lists"));
     }
   }
 

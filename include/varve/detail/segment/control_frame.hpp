@@ -17,6 +17,12 @@ struct GapBody {
   std::uint64_t next_sequence = 0;
 };
 
+// The trimmed head of a segment, whose disk space was given back.
+struct Hole {
+  std::uint64_t next_offset = 0;  // the log starts here or later
+  Position end{};                 // zero: there is no hole
+};
+
 struct BeginBody {
   std::uint64_t base_position = 0;
   std::uint64_t predecessor_id = 0;  // 0: none

@@ -104,8 +104,16 @@ class Segment {
     source.assign(*file_->mapping, end(), growing_ ? nullptr : file_->populated.get(), file_->name);
   }
 
+  // The index may be older than the segment's hole.
+  bool is_in_hole(const IndexEntry& entry) const noexcept {
+    return file_ && entry.position < file_->hole.end.value;
+  }
+
   // See Index::find. The result is a hint: verify the frame that it points to.
-  std::optional<IndexEntry> find(Offset offset) const { return index_.find(offset); }
+  std::optional<IndexEntry> find(Offset offset) const {
+    const auto entry = index_.find(offset);
+    return entry && is_in_hole(*entry) ? std::nullopt : entry;
+  }
   std::optional<IndexEntry> find(Timestamp time) const { return index_.find(time); }
 
   // Not for a growing segment.

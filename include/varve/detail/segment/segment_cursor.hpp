@@ -245,7 +245,7 @@ class SegmentCursor {
   void go_by_index() {
     const auto [entry, after] = segment_.index().around(Offset{frame_.next});
     if (!entry || entry->position < segment_header_bytes || entry->position >= end_.value ||
-        entry->position % frame_alignment != 0)
+        entry->position % frame_alignment != 0 || segment_.is_in_hole(*entry))
       return go_to_start();
     go_to({entry->position}, entry->offset);
     from_index_ = true;
@@ -323,6 +323,10 @@ class SegmentCursor {
   bool is_unstable() const noexcept { return expected_ >= stable_end_; }
 
   Result<void> enter_complete(const Frame& frame, std::optional<CodecId> verbatim) {
+    if (frame.hole_bytes != 0 && frame_.next < parse_gap(frame).value_or(GapBody()).next_offset)
+      return Error(Errc::offset_out_of_range,
+                   "offset " + std::to_string(frame_.next) +
+                       " was trimmed; seek to an offset that the log holds");
     go_past(frame);
     if (frame.header.is_control()) {
       if (const auto gap = parse_gap(frame)) {

@@ -13,6 +13,7 @@
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/time_marks.hpp"
+#include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/block_sums.hpp"
 #include "varve/detail/store/byte_source.hpp"
@@ -79,6 +80,7 @@ struct SegmentFile {
   std::unique_ptr<BlockSums> block_sums{};       // of it
   std::unique_ptr<TimeMarks> time_marks{};       // of it
   SegmentHeader header{};
+  Hole hole{};  // set by map_listed()
 
   // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
   // given.
@@ -142,12 +144,29 @@ inline Result<std::shared_ptr<SegmentFile>> open_listed(StorageBackend& storage,
   return SegmentFile::open(storage, meta.name(), OpenMode::read, log, meta.id);  // by now
 }
 
-// The same of a sealed one, and maps all of it.
+// A hole is made only after its gap is in place and nobody has the file open. So whoever finds no
+// gap after opening the file never meets a hole.
+inline Hole find_hole(const SegmentFile& file) {
+  alignas(frame_alignment) std::array<std::byte, hole_begin.value - hole_gap_at.value> bytes{};
+  // A place that cannot be read must not hide the rest of the segment.
+  if (!file.file->read_at(hole_gap_at, bytes).has_value()) return {};
+  const FrameHeader header = load_frame_header(bytes.data());
+  const Bytes body = Bytes(bytes).subspan(frame_header_bytes);
+  if (header.flags != flag_control || header.body_bytes != hole_body_bytes || !is_hole_body(body) ||
+      header.check != low32(header_hash(header, file.header.salt, hole_gap_at)) ||
+      header.body_check != checksum(body))
+    return {};
+  return Hole{load_le<std::uint64_t>(body.data() + 8),
+              {load_le<std::uint64_t>(body.data() + gap_body_bytes)}};
+}
+
+// Opens a sealed segment like open_listed(), and maps all of it.
 inline Result<std::shared_ptr<SegmentFile>> map_listed(StorageBackend& storage,
                                                        const SegmentMeta& meta, LogId log) {
   VARVE_TRY_ASSIGN(auto file, open_listed(storage, meta, log));
   VARVE_TRY_ASSIGN(const std::uint64_t size, file->file->size());
   if (size < meta.end_position) return damage_error(file->name, too_short(size, meta.end_position));
+  file->hole = find_hole(*file);
   VARVE_TRY(file->map(meta.end_position, MapMode::read));
   return file;
 }

@@ -56,6 +56,8 @@ struct SegmentScan {
   SegmentState before_open{};     // where that starts
   std::string what{};             // what stands after it, if that is not blank
 
+  std::uint64_t trimmed_below = 0;  // the offset after its hole, if it has one
+
   // What comes after it.
   SegmentState far_end{};  // after the last frame of all whose header is valid
   bool far_ended = false;
@@ -310,6 +312,8 @@ class Scanner {
 
   void note_proof(const Frame& frame) {
     if (frame.good()) scan_.epoch = std::max(scan_.epoch, frame.header.epoch);
+    if (frame.good() && frame.hole_bytes != 0)
+      scan_.trimmed_below = parse_gap(frame).value_or(GapBody()).next_offset;
     constexpr std::uint64_t step = 8u << 20;
     if (options_.done && frame.position.value >= reported_ + step) {
       reported_ = frame.position.value;

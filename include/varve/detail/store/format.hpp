@@ -295,14 +295,21 @@ enum class ControlKind : std::uint32_t {
   segment_begin =
       1,  // u64 base position, u64 predecessor id (0: none), u64 predecessor's end position
   segment_end = 2,  // nothing
-  gap = 3,  // u64 next offset, u64 next sequence: what lies between was lost, and salvaged around
+  // u64 next offset, u64 next sequence: what lies between was lost and salvaged around, or trimmed.
+  // The gap before a hole also has the u64 position of the next frame.
+  gap = 3,
 };
 
 inline constexpr std::uint32_t begin_body_bytes = 32;
 inline constexpr std::uint32_t end_body_bytes = 8;
 inline constexpr std::uint32_t gap_body_bytes = 24;
+inline constexpr std::uint32_t hole_body_bytes = gap_body_bytes + 8;
 inline constexpr std::uint32_t begin_frame_bytes = frame_header_bytes + begin_body_bytes;
 inline constexpr std::uint32_t end_frame_bytes = frame_header_bytes + end_body_bytes;
+
+// A hole's gap follows the segment_begin, so it lies in one sector.
+inline constexpr Position hole_gap_at{segment_header_bytes + begin_frame_bytes};
+inline constexpr Position hole_begin{hole_gap_at.value + frame_header_bytes + hole_body_bytes};
 
 // What a segment has besides the body of its only frame with records.
 inline constexpr std::uint32_t around_body_bytes =

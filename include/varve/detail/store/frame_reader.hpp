@@ -26,14 +26,15 @@ enum class FrameState : std::uint8_t {
 struct Frame {
   FrameState state = FrameState::bad;
   Position position{};
-  FrameHeader header{};       // of a bad frame: whatever stands there
-  Bytes body{};               // sealed: as it is stored (see native_body.hpp); open: the records
-  std::uint32_t count = 0;    // of records
-  std::uint64_t running = 0;  // open: the running check
-  bool header_valid = false;  // of a bad frame: the header can be trusted, the body is damaged
-  const char* what = "";      // of a bad frame: what is wrong with it
+  FrameHeader header{};          // of a bad frame: whatever stands there
+  Bytes body{};                  // sealed: as it is stored (see native_body.hpp); open: the records
+  std::uint32_t count = 0;       // of records
+  std::uint32_t hole_bytes = 0;  // of a gap: trimmed bytes after it, which must not be read
+  std::uint64_t running = 0;     // open: the running check
+  bool header_valid = false;     // of a bad frame: the header can be trusted, the body is damaged
+  const char* what = "";         // of a bad frame: what is wrong with it
 
-  Position end() const noexcept { return position + header.frame_bytes(); }
+  Position end() const noexcept { return position + header.frame_bytes() + hole_bytes; }
 
   // After the last offset that it covers. Needs the header only.
   std::uint64_t end_offset() const noexcept {
@@ -45,6 +46,12 @@ struct Frame {
 inline bool all_zero(Bytes bytes) noexcept {
   return bytes.empty() || (bytes[0] == std::byte{0} &&
                            std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
+}
+
+// Of a control frame.
+inline bool is_hole_body(Bytes body) noexcept {
+  return body.size() == hole_body_bytes &&
+         load_le<std::uint32_t>(body.data()) == static_cast<std::uint32_t>(ControlKind::gap);
 }
 
 // Up to where some sealed or open frame proves that its segment was durable when it was written:
@@ -213,6 +220,28 @@ class FrameReader {
     if (checksum(frame.body) != header.body_check) {
       frame.what = "the frame body does not match its checksum";
       return {};
+    }
+    if (header.flags == flag_control && frame.position == hole_gap_at) [[unlikely]]
+      return look_at_hole(frame);
+    frame.state = FrameState::sealed;
+    return {};
+  }
+
+  // The gap before a hole looks like any other, but ends where the hole does. So every walk passes
+  // the hole, and a copy of the frame's body is a plain gap.
+  Result<void> look_at_hole(Frame& frame) const {
+    if (is_hole_body(frame.body)) {
+      const Position next{load_le<std::uint64_t>(frame.body.data() + gap_body_bytes)};
+      frame.what = "the hole after the frame does not end in the segment";
+      if (next < hole_begin || next.value % frame_alignment != 0 || high32(next.value) != 0)
+        return {};
+      VARVE_TRY_ASSIGN(const Bytes last, source_->at({next.value - frame_alignment}, 1));
+      if (last.empty()) return {};
+      VARVE_TRY_ASSIGN(const Bytes bytes, source_->at(hole_gap_at, hole_begin - hole_gap_at));
+      if (bytes.size() < hole_begin - hole_gap_at) return {};
+      frame.body = bytes.subspan(frame_header_bytes, gap_body_bytes);
+      frame.hole_bytes = low32(next - hole_begin);
+      frame.what = "";
     }
     frame.state = FrameState::sealed;
     return {};
