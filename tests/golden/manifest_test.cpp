@@ -30,6 +30,23 @@ Files make_log(bool closes) {
   return files;
 }
 
+// On a full disk, the trimmed records become a hole.
+Files make_log_with_hole() {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 4u << 20);
+  Options options = small_options();
+  options.segment_bytes = 64u << 10;
+  Log log = open_log(disk, options);
+  for (int i = 0; i < 50; ++i) REQUIRE(append_text(log, std::string(1000, 'h'), {}));
+  disk->overdraw(4u << 20);
+  REQUIRE(log.truncate_prefix({48}));
+  disk->empty();
+  REQUIRE(log.close());
+  Files files = copy_files(*disk);
+  REQUIRE(files.at("00000000000000000000.log").at(20'000) == std::byte{0});
+  for (const char* name : {"LOCK", "CHECKPOINT.spare", "spare.log"}) files.erase(name);
+  return files;
+}
+
 // Two pages, with a value in each field that a plain log leaves empty.
 detail::Manifest full_manifest() {
   detail::Manifest manifest;
@@ -78,6 +95,26 @@ TEST_CASE("golden: a log of release 0.6 is read as it is, and converted on a ful
   CHECK(!files.contains("MANIFEST.spare"));
 }
 
+TEST_CASE("golden: a log of release 0.6 can be restored over its converted self", "[golden]") {
+  const Files golden = copy_files(*folder(GENERATE("v6-logs/closed", "v6-logs/killed")));
+  const auto storage = memory_with(golden);
+  Log converted = open_log(storage);
+  REQUIRE(converted.truncate_prefix(converted.end_offset()));
+  REQUIRE(converted.close());
+  write_files(*storage, golden);
+  const std::vector<std::string> values{"two", "three"};
+  CHECK(read_values(open_log(storage, read_only()), {1}) == values);
+  for (int opens = 0; opens < 2; ++opens) CHECK(read_values(open_log(storage), {1}) == values);
+}
+
+TEST_CASE("golden: a segment with a hole is read from its start", "[golden]") {
+  const Files golden = copy_files(*folder("v7/hole"));
+  CHECK((make_log_with_hole() == golden));
+  const auto storage = memory_with(golden);
+  CHECK(verify(*storage).value().intact());
+  CHECK(read_values(open_log(storage), {48}) == std::vector(2, std::string(1000, 'h')));
+}
+
 TEST_CASE("golden: a log of version 7 opens with either copy of its manifest", "[golden]") {
   Files files = copy_files(*folder(GENERATE("v7/closed", "v7/killed")));
   files.erase(GENERATE("", "MANIFEST", "MANIFEST.2"));
@@ -98,6 +135,7 @@ TEST_CASE("golden: version 7 is written byte for byte", "[golden]") {
 TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
   write_files(*folder("v7/closed", true), make_log(/*closes=*/true));
   write_files(*folder("v7/killed", true), make_log(/*closes=*/false));
+  write_files(*folder("v7/hole", true), make_log_with_hole());
   write_files(*folder("v7/full", true), make_full());
   CHECK(copy_files(*folder("v7/full")).size() == 2);
 }

@@ -383,6 +383,8 @@ class Snapshotter {
     StorageMapping& mapping = *from.mapping;
     for (std::uint64_t begin = 0; begin < size; begin += piece_bytes) {
       const std::uint64_t end = std::min(begin + piece_bytes, size);
+      // On tmpfs, mapping a hole would fill it.
+      if (begin != 0 && end + frame_alignment <= from.hole.end.value) continue;
       VARVE_TRY(mapping.populate({begin}, {end}));
       VARVE_TRY(to.write_at({begin}, Bytes(mapping.data() + begin, end - begin)));
       VARVE_TRY(pace(to));

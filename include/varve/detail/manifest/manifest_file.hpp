@@ -36,7 +36,10 @@ struct ManifestFiles {
     auto& [first, second] = files.copies;
     VARVE_TRY_ASSIGN(first, read_manifest_copy(storage, manifest_name));
     const std::uint32_t version = first.is_intact() ? version_of(first.manifest) : manifest_version;
-    if (manifest_head_bytes(version) != 0) {  // a pointer, a ring or a later version decides alone
+    // Converting a log renames MANIFEST.spare. If that is back, an old copy was restored over the log.
+    const bool is_unconverted = version < manifest_version && storage.stat(manifest_spare_name);
+    // Such a manifest decides alone, as do a pointer, a ring and a later version.
+    if (manifest_head_bytes(version) != 0 && !is_unconverted) {
       VARVE_TRY_ASSIGN(second, read_manifest_copy(storage, manifest_second_name));
       // A file that was MANIFEST.spare, and has not been written since.
       if (second.is_intact() && version_of(second.manifest) < manifest_version)
@@ -139,12 +142,11 @@ class ManifestCommit {
   // The disk may be full. So an old log's MANIFEST.spare becomes the second file, and any missing
   // file may be made from another one.
   Result<std::unique_ptr<StorageFile>> open(std::string_view name) {
+    if (name == manifest_second_name && version_of(found_.newest().manifest) < manifest_version &&
+        storage_.stat(manifest_spare_name))
+      VARVE_TRY(storage_.rename(manifest_spare_name, name));
     auto file = open_own_copy(storage_, name);
     if (file || !is_missing(file.error())) return file;
-    if (name == manifest_second_name && storage_.stat(manifest_spare_name)) {
-      VARVE_TRY(storage_.rename(manifest_spare_name, name));
-      return open_own_copy(storage_, name);
-    }
     file = storage_.open(name, OpenMode::create);
     if (file || file.error() != Errc::no_space) return file;
     const std::uint64_t bytes = whole_pages(found_.newest().file.size());
