@@ -57,9 +57,11 @@ if(CMAKE_VERIFY_INTERFACE_HEADER_SETS AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.
 endif()
 
 if(NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize") # which a compiler's refusal has nothing to do with
-  add_subdirectory(compile_fail)
-  add_subdirectory(compatibility)
-  add_subdirectory(docs)
+  foreach(folder IN ITEMS compile_fail compatibility docs)
+    if(NOT VARVE_TEST_FOLDERS OR folder IN_LIST VARVE_TEST_FOLDERS)
+      add_subdirectory(${folder})
+    endif()
+  endforeach()
 endif()
 if(VARVE_TEST_PACKAGING)
   add_subdirectory(consumer)
