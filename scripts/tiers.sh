@@ -2,7 +2,7 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test raft shipped asan-core format docs lint)
+ci_stages=(test shipped asan-core format docs lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
 soak_stages=(long asan tsan gcc noexcept shared single analyze sim cluster-sim crash machines fuzz mutants unattended)
 
@@ -10,7 +10,7 @@ passed=0
 failed=0
 failures=
 timings=
-ahead= # the descriptor that lint_ahead writes to
+ahead= # the descriptor that work_ahead writes to
 
 # what_failed OUTPUT: prints the output of the failed tests, or the last lines if none failed.
 what_failed() {
@@ -46,19 +46,13 @@ step() {
   timings+=$time$'\n'
 }
 
-# The replication simulator at its full length on the system's libraft. `shipped` has the pinned one.
-raft_in_full() {
-  ./dev build dev varve_sim && ctest --preset full --parallel "$(nproc)" -L '^sim$'
-}
-
 ci_stage() {
   case $1 in
-    test) step ./dev test ;;
-    raft) step raft_in_full ;;
-    shipped) step ./dev check shipped ;;
+    test) step ./dev test --full ;;
+    shipped) await_ahead && step ./dev check shipped ;;
     format) step ./dev format --check ;;
     docs) step ./dev docs ;;
-    lint) await_ahead && step ./dev lint ;;
+    lint) step ./dev lint ;;
     asan-core) step ./dev check asan-core ;;
     asan | tsan) step ./dev check "$1-quick" ;;
   esac
@@ -107,21 +101,25 @@ run_tier() {
   ((failed == 0))
 }
 
-# Uses the CPU while tests wait. The stage `lint` repeats what failed here, and reports it.
-lint_ahead() {
+# Uses the CPU while tests wait. The later stages repeat what failed here, and report it.
+work_ahead() {
+  nice -n 19 ./dev build shipped &>/dev/null || true
   nice -n 19 /usr/bin/python3 scripts/lint.py --build build/dev --jobs "$(nproc)" &>/dev/null || true
   echo
 }
 
-# Waits for the end of lint_ahead, if it runs.
+# Waits for the end of work_ahead, if it runs.
 await_ahead() {
   [[ -z $ahead ]] || read -r -u "$ahead" || true
 }
 
 ci() {
   if (($# == 0)); then
-    prepare_lint # two installations cannot run at once
-    exec {ahead}< <(lint_ahead)
+    # Two installations cannot run at once.
+    prepare_lint
+    need "${sanitizer_packages[@]}"
+    need_libraft
+    exec {ahead}< <(work_ahead)
     set -- "${ci_stages[@]}"
   fi
   run_tier ci "${ci_stages[*]} ${ci_named_stages[*]}" "$@"
