@@ -117,7 +117,6 @@ ci() {
   if (($# == 0)); then
     # Two installations cannot run at once.
     prepare_lint
-    need "${sanitizer_packages[@]}"
     need_libraft
     exec {ahead}< <(work_ahead)
     set -- "${ci_stages[@]}"

@@ -26,6 +26,7 @@ endfunction()
 varve_add_sweep("cluster sim: brokers keep their promises in rare operations" cluster_sim varve_cluster_sim
                 BRIEF --seed 0 --seeds 23 --reach strike.after_restart
                 FULL --seed 0 --seeds 72 --reach strike.after_restart)
+set_property(TEST "cluster sim: brokers keep their promises in rare operations" APPEND PROPERTY LABELS cluster_sim_full)
 varve_cluster_sim_test("a restored cluster claims its archive" --plan restore-archive --reach step.claim)
 varve_cluster_sim_test("a remount counts as a lost cache" --plan lose-cache
                        --reach step.remount_all,event.write_cache_lost)
@@ -42,7 +43,7 @@ varve_cluster_sim_test("an unforeseen error is a finding" --scenario unforeseen-
 
 function(varve_cluster_sim_long_test name)
   varve_cluster_sim_test("${name}" --plan long ${ARGN})
-  set_property(TEST "cluster sim: ${name}" APPEND PROPERTY LABELS full)
+  set_property(TEST "cluster sim: ${name}" APPEND PROPERTY LABELS full cluster_sim_full)
 endfunction()
 
 varve_cluster_sim_long_test("brokers keep their promises through long plans" --seed 1 --seeds 2)
@@ -68,6 +69,6 @@ foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut
   endif()
   varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario} --seeds ${seeds})
   if(NOT scenario MATCHES "^(dead-disk|cut-off|clock-jump|idle-cache)$") # ./dev test has one of each kind
-    set_property(TEST "cluster sim: scenario ${scenario}" APPEND PROPERTY LABELS full)
+    set_property(TEST "cluster sim: scenario ${scenario}" APPEND PROPERTY LABELS full cluster_sim_full)
   endif()
 endforeach()
