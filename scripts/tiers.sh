@@ -115,9 +115,7 @@ await_ahead() {
 
 ci() {
   if (($# == 0)); then
-    # Two installations cannot run at once.
-    prepare_lint
-    need_libraft
+    prepare_ci
     exec {ahead}< <(work_ahead)
     set -- "${ci_stages[@]}"
   fi
