@@ -115,8 +115,7 @@ class Make(Project):
         super().setUpClass()
         cls.write("Makefile", block(PAGE, "make"))
         cls.write("host.h", HOST_MACROS)
-        cls.call("make", CXX="g++",
-                 CXXFLAGS=" ".join([*STRICT, "-O2", "-fPIC", "-include host.h"]))
+        cls.call("make", CXX="g++", CXXFLAGS=" ".join([*STRICT, "-fPIC", "-include host.h"]))
 
     def test_the_first_program_runs(self):
         self.check_program("./orders-app")
