@@ -126,6 +126,7 @@ TEST_CASE("consumer groups: a write that a full disk refuses leaves no second ow
   GroupConsumer a(rig, "g", "a", {"t"});
   GroupConsumer b(rig, "g", "b", {"t"});
   REQUIRE(a.comes_to_own(1));
+  rig.volume->keeps_folders = true;  // deleting the reserve would end the shortage
   rig.volume->fill_disk();
   REQUIRE(a.send_epoch(ConsumerHeartbeat::leaving) == Errc::none);
   REQUIRE(b.comes_to_own(1));

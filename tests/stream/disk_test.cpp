@@ -307,13 +307,16 @@ TEST_CASE("disk: another program that fills the volume costs no records", "[stre
   LocalDisk rig(suite::evicting_disk, device);
   rig.create();
   rig.write_mib(2);
-  REQUIRE(device->open("_reserve", false));
+  const auto reserve = device->open("_reserve", false).value();
+  const auto reserved_mib = [&] { return reserve->stat("space").value().size >> 20; };
+  REQUIRE(reserved_mib() == 2);
   device->left_max = 0;
-  REQUIRE(comes_true([&] { return !device->open("_reserve", false); }));
+  REQUIRE(comes_true([&] { return reserved_mib() == 1; }));
   CHECK(rig.offer(rig.quarter_mib).message.find("disk.reserve_bytes") != std::string::npos);
   device->left_max = UINT64_MAX;
   rig.write_mib(1);
   CHECK(rig.read().size() == 12);
+  CHECK(comes_true([&] { return reserved_mib() == 2; }));
 }
 
 TEST_CASE("disk: a directory above a new limit keeps its producers' order", "[stream][disk]") {

@@ -64,6 +64,7 @@ TEST_CASE("groups: a commit that fits is refused while its generation does not")
   rig.create();
   const JoinResult old = suite::join(rig, suite::joining());
   suite::sync(rig, old);
+  rig.volume->keeps_folders = true;  // deleting the reserve would end the shortage
   rig.volume->fill_disk();
   REQUIRE(rig.commit(suite::ref_of(old), 0) == Errc::none);  // in space that the log has reserved
   JoinGroup again = suite::joining();

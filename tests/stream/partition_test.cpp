@@ -160,6 +160,7 @@ TEST_CASE("faults: a full disk is a retriable error that keeps a producer's orde
   rig.create("old");
   rig.produce(batch_of({"kept"}), {"old", 0});
   const ProducerId producer = rig.init();
+  rig.volume->keeps_folders = true;  // deleting the reserve would end the shortage
   rig.volume->fill_disk();
   const Status full = rig.produce(sequenced(producer, 0, {"a"})).status;
   CHECK(full.code == Errc::storage_error);
@@ -175,6 +176,15 @@ TEST_CASE("faults: a full disk is a retriable error that keeps a producer's orde
   CHECK(rig.produce(sequenced(producer, 0, {"a"})).base_offset == 0);
   CHECK(rig.produce(sequenced(producer, 1, {"b"})).base_offset == 1);
   CHECK(rig.commit({"g"}, 1) == Errc::none);
+}
+
+TEST_CASE("faults: the first commit on a full disk takes the space of the reserve") {
+  Rig rig;
+  rig.create();
+  rig.volume->fill_disk();
+  REQUIRE(rig.volume->folder("_reserve"));
+  CHECK(rig.commit({"g"}, 1) == Errc::none);
+  CHECK_FALSE(rig.volume->folder("_reserve"));
 }
 
 TEST_CASE("faults: a broker starts on a full disk, where a topic can be deleted but not created") {

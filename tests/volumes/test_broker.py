@@ -41,10 +41,13 @@ class FullVolume(unittest.TestCase):
         self.mount(server, size, mkfs)
         address = server.start().address
         create_topic(address, "orders")
+        reserve = server.directory / "_reserve/space"
         for restarts in False, True, True:
             stored = self.produce_until_full(address)
             with disks.full(server) as fill:
                 fill()
+                wait_until(lambda: reserve.stat().st_size == 1 << 20, "a part of the reserve")
+                fill()  # a program that goes on writing takes that too
                 if restarts:
                     server.kill()
                     server.start()

@@ -152,6 +152,17 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     }
   }
 
+  // Returns whether that has changed the free space.
+  bool adjust_reserve() {
+    if (measured_.free_on_volume < 2 * mib) {
+      lacks_reserve_ = true;
+      return context_.reserve.shrink(*context_.volume);
+    }
+    if (!lacks_reserve_) return false;
+    lacks_reserve_ = !context_.reserve.keep(*context_.volume);
+    return !lacks_reserve_;
+  }
+
   void run_pass() {
     // First, so that a segment or a copy that disappears meanwhile cannot cause another deletion.
     const Clock::time_point began = Clock::now();
@@ -163,8 +174,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     const bool is_measured = measure();
     cost_ = Clock::now() - began;
     if (!is_measured) return finish_pass(false);
-    if (measured_.free_on_volume < 2 * mib && context_.reserve.release(*context_.volume))
-      return finish_pass(true);
+    if (adjust_reserve()) return finish_pass(true);
     // With evictions the space is always near the headroom, so a backup may use half of that.
     const bool is_low = budget_.available() < (evicts() ? headroom() / 2 : headroom());
     const Holds largest = is_low ? largest_holds(holds, headroom() / 2, budget_) : Holds();
@@ -223,6 +233,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   DiskBudget::Measurement measured_;
   Clock::duration cost_{};
   bool warned_ = false;
+  bool lacks_reserve_ = false;
 
   std::mutex mutex_;
   std::uint64_t turn_ = 0;  // only the latest timer starts a pass

@@ -169,14 +169,6 @@ void LocalCatalog::count(BrokerCounters& counters) const {
   counters.partitions = partition_count_;
 }
 
-// Deleting a topic and lowering its retention are the remedies for a full disk.
-Status LocalCatalog::write_urgently(const Table::Changes& changes) {
-  Status status = metadata_.write_now(changes);
-  if (status.code != Errc::storage_error || !context_.reserve.release(*context_.volume))
-    return status;
-  return metadata_.write_now(changes);
-}
-
 Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   if (context_.closed) return closed_status().error();
   const TopicPtr old = this->topic(topic.name);
@@ -189,7 +181,9 @@ Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   if (validate_only) return next;
   const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
   const bool is_new = !this->topic(next->name);
-  VARVE_TRY((is_new ? metadata_.write_now(changes) : write_urgently(changes)).result());
+  // Lowering a retention is a remedy for a full disk, and a new topic is none.
+  const auto reserve = is_new ? Table::Reserve::spare : Table::Reserve::use;
+  VARVE_TRY(metadata_.write_now(changes, reserve).result());
   if (is_new) context_.reserve.keep(*context_.volume);
   install(next, settings);
   context_.capacity.set_load(partition_count_);
@@ -280,7 +274,8 @@ void LocalCatalog::delete_topic(std::string name, Done<Status> done) {
     if (context_.closed) return done(closed_status());
     const TopicPtr old = topic(name);
     if (!old) return done(unknown_topic(name));
-    Status stored = write_urgently({{topic_key(*old)}, {deleted_key(*old), encode_topic(*old)}});
+    Status stored =
+        metadata_.write_now({{topic_key(*old)}, {deleted_key(*old), encode_topic(*old)}});
     if (!stored.ok()) return done(std::move(stored));
     std::unique_lock lock(mutex_);
     const Partitions closing = std::move(topics_.extract(name).mapped().partitions);

@@ -66,7 +66,6 @@ class LocalCatalog final : public Catalog {
   }
 
   // On the strand, or in load().
-  Status write_urgently(const Table::Changes& changes);
   Result<TopicPtr> update(TopicMetadata topic, bool validate_only);
   void install(const TopicPtr& topic, const TopicSettings& settings);
   Status check_growth(std::int32_t total, std::size_t existing) const;

@@ -23,14 +23,18 @@ Result<void> Table::open(bool create) {
   if (registry_ != nullptr && registry_->get(registry_key(folder_)))
     VARVE_TRY(require_folder(*context_.volume, folder_));
   auto opened = open_log(create);
-  if (!opened && opened.error() == varve::Errc::no_space &&
-      context_.reserve.release(*context_.volume))
-    opened = open_log(create);
+  if (makes_room(opened)) opened = open_log(create);
   if (opened && log_) opened = replay();
   if (opened || opened.error() != varve::Errc::corrupt) return opened;
   return detail::advised(opened.error(),
                          "; restore " + folder_ + " from a backup, or run `varve salvage` on it",
                          detail::Advice::restore);
+}
+
+// Whether something that had this result is worth another attempt.
+bool Table::makes_room(const Result<void>& result) {
+  return !result && result.error() == varve::Errc::no_space &&
+         context_.reserve.release(*context_.volume);
 }
 
 Result<void> Table::open_log(bool create) {
@@ -107,8 +111,8 @@ void Table::kick() {
   context_.executor.post_flush([this] { drain(); });
 }
 
-Status Table::write_now(Changes changes) {
-  Write one{std::move(changes), nullptr};
+Status Table::write_now(Changes changes, Reserve reserve) {
+  Write one{std::move(changes), nullptr, reserve};
   commit({&one, 1});
   return one.status;
 }
@@ -139,12 +143,9 @@ void Table::commit(std::span<Write> writes) {
   std::optional<Error> unsynced;
   for (Write& one : writes) {
     if (one.changes.empty()) continue;
-    // Reopening would discard the writes that are appended but not applied yet.
-    auto written = appended ? Result<void>() : make_writable();
-    if (written) {
-      written = append(one.changes);
-      if (!written && failed_) doubt(one.changes);
-    }
+    auto written = write_one(one.changes, appended);
+    if (one.reserve == Reserve::use && makes_room(written))
+      written = write_one(one.changes, appended);
     if (!written && written.error() == varve::Errc::no_space) context_.disk->request_measurement();
     if (!written) one.status = to_status(written.error());
     appended = appended || written.has_value();
@@ -168,6 +169,14 @@ void Table::commit(std::span<Write> writes) {
   }
   // A failure loses nothing, and the next write tries again.
   if (appended && !failed_ && values_.needs_rewrite(log_bytes_)) (void)rewrite();
+}
+
+Result<void> Table::write_one(const Changes& changes, bool follows_others) {
+  // Reopening would discard the writes that are appended but not applied yet.
+  if (!follows_others) VARVE_TRY(make_writable());
+  auto appended = append(changes);
+  if (!appended && failed_) doubt(changes);
+  return appended;
 }
 
 void Table::doubt(const Changes& failed) {

@@ -38,8 +38,11 @@ class VARVE_EXPORT Table final : public Store {
   void enqueue(Changes changes, Done<Status> done) override;
   void kick() override;
 
+  // Whether a write that finds the disk full takes the space of the DiskReserve. Queued writes do.
+  enum class Reserve : std::uint8_t { use, spare };
+
   // A blocking write. It is not ordered with the queue.
-  Status write_now(Changes changes);
+  Status write_now(Changes changes, Reserve reserve = Reserve::use);
 
   Error undecodable() const override;
   Errc refusal() const override;
@@ -48,6 +51,7 @@ class VARVE_EXPORT Table final : public Store {
   struct Write {
     Changes changes;
     Done<Status> done;
+    Reserve reserve = Reserve::use;
     Status status{};
   };
 
@@ -56,7 +60,9 @@ class VARVE_EXPORT Table final : public Store {
   Result<void> replay();
   void doubt(const Changes& failed);
   Result<void> undo_doubtful();
+  bool makes_room(const Result<void>& result);
   Result<void> make_writable();
+  Result<void> write_one(const Changes& changes, bool follows_others);
   Result<void> append(std::span<const KeyValue> changes);
   Result<void> rewrite();
   void commit(std::span<Write> writes);
