@@ -11,6 +11,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 LIBRARY = sys.argv.pop(1)
 PACKAGE = sys.argv.pop(1)
+LAST_RELEASE = (ROOT / "tests/compatibility/releases.txt").read_text().split()[-1]
 
 CALLS_AND_RAISES = """
 import inspect, varve
@@ -48,7 +49,7 @@ class Library(unittest.TestCase):
             self.assertIn(f"{folder}/missing", failed.stderr)
 
     def test_the_python_programs_of_the_last_release_run_with_the_package(self) -> None:
-        pages = [self.released(f"0a36ea4d:docs/library/{page}.md")
+        pages = [self.released(f"{LAST_RELEASE}:docs/library/{page}.md")
                  for page in ("python", "write-ahead-log", "raft-store")]
         programs = re.findall(r"```python\n(.*?)```", "".join(pages), re.S)
         with tempfile.TemporaryDirectory() as folder:
@@ -58,7 +59,7 @@ class Library(unittest.TestCase):
                               ["0 b'resize photo-1'", "1 b'resize photo-2'"], ["b'one'", "b'two'"],
                               ["[b'3.20', None]"], ["1"], ["b'7 node-2' 1 1"]])
             self.assertEqual(run_program(programs[1], folder), "1 b'resize photo-1'\n")
-            example_program = self.released("0a36ea4d:examples/c/hello.py")
+            example_program = self.released(f"{LAST_RELEASE}:examples/c/hello.py")
             self.assertEqual(run_program(example_program, folder, "log", "one"), "0 one\n")
 
     def released(self, file: str) -> str:
