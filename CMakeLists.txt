@@ -48,7 +48,10 @@ option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH, Asio and RE2
 option(VARVE_WITH_GRPC "Build varve::grpc (needs VARVE_WITH_AUTH, Asio, gRPC and protobuf)" OFF)
 option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
 option(VARVE_SKIP_UNAVAILABLE "Skip an enabled module whose libraries are missing, instead of failing" OFF)
-option(VARVE_FAST_COMPILE "For development: build quickly, and optimize only the core and Raft" OFF)
+option(VARVE_FAST_COMPILE "For development: build quickly, and optimize only up to VARVE_LAST_OPTIMIZED" OFF)
+# The crash explorer and the simulator need the core and Raft optimized.
+set(VARVE_LAST_OPTIMIZED raft CACHE STRING "With VARVE_FAST_COMPILE, the last module that is optimized")
+mark_as_advanced(VARVE_LAST_OPTIMIZED)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
@@ -169,8 +172,7 @@ foreach(module IN LISTS varve_modules)
   if(VARVE_WITH_${upper})
     add_subdirectory(src/${module})
   endif()
-  # The crash explorer and the simulator need the core and Raft optimized. No test needs the rest to be.
-  if(VARVE_FAST_COMPILE AND module STREQUAL "raft")
+  if(VARVE_FAST_COMPILE AND module STREQUAL VARVE_LAST_OPTIMIZED)
     add_compile_options(-O0)
   endif()
 endforeach()

@@ -2,7 +2,7 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test shipped asan-core format docs lint)
+ci_stages=(test shipped single asan-core format docs lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
 soak_stages=(long asan tsan gcc noexcept shared single analyze sim cluster-sim crash machines fuzz mutants unattended)
 
@@ -50,6 +50,7 @@ ci_stage() {
   case $1 in
     test) step ./dev test --full ;;
     shipped) await_ahead && step ./dev check shipped ;;
+    single) VARVE_TEST_BRIEF=1 step ./dev single g++ ;;
     format) step ./dev format --check ;;
     docs) step ./dev docs ;;
     lint) step ./dev lint ;;
@@ -63,10 +64,7 @@ soak_stage() {
   case $1 in
     long) step ./dev check-long ;;
     asan | tsan | gcc | noexcept | shared) step ./dev check "$1" ;;
-    single)
-      step ./dev build dev
-      for compiler in g++ clang++; do step python3 -B tests/single/core_tests.py build/dev "$compiler"; done
-      ;;
+    single) for compiler in g++ clang++; do step ./dev single "$compiler"; done ;;
     analyze) step ./dev lint --analyze ;;
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
     cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;

@@ -20,18 +20,20 @@ function(varve_add_sweep name label program)
 endfunction()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME "scripts: includes go downwards only"
-         COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_layers.py")
-add_test(NAME "scripts: a decision by an error's text is found"
-         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_check_layers.py")
-add_test(NAME "scripts: every mutant applies"
-         COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_mutants.py")
-add_test(NAME "scripts: every file names the same version"
-         COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_version.py")
-add_test(NAME "scripts: only the analyzer's false leaks are dropped"
-         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_lint_cpp.py")
-add_test(NAME "scripts: the benchmarks select, skip and judge their rows"
-         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_bench.py")
+if(NOT VARVE_TEST_FOLDERS OR "scripts" IN_LIST VARVE_TEST_FOLDERS)
+  add_test(NAME "scripts: includes go downwards only"
+           COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_layers.py")
+  add_test(NAME "scripts: a decision by an error's text is found"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_check_layers.py")
+  add_test(NAME "scripts: every mutant applies"
+           COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_mutants.py")
+  add_test(NAME "scripts: every file names the same version"
+           COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_version.py")
+  add_test(NAME "scripts: only the analyzer's false leaks are dropped"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_lint_cpp.py")
+  add_test(NAME "scripts: the benchmarks select, skip and judge their rows"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_bench.py")
+endif()
 
 # With that macro, static libraries show what shared ones would export.
 if(CMAKE_CXX_FLAGS MATCHES "-DVARVE_SHARED" AND NOT BUILD_SHARED_LIBS AND NOT VARVE_TEST_FOLDERS)

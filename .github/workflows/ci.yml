@@ -9,7 +9,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, shipped, format, docs, lint, asan, tsan]
+        stage: [test, shipped, single, format, docs, lint, asan, tsan]
     uses: ./.github/workflows/stage.yml
     with:
       tier: ci

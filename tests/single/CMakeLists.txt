@@ -1,4 +1,4 @@
-# The single header, as its users build it. core_tests.py is the soak stage `single`.
+# The single header, as its users build it. core_tests.py is the stage `single` of ./dev ci and ./dev soak.
 add_custom_target(varve_single_file_needs ALL)
 add_dependencies(varve_single_file_needs varve_cli)
 

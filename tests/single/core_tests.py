@@ -3,7 +3,8 @@
 usage: core_tests.py BUILD COMPILER [CTEST_ARG..]
 
 It links the objects of the test programs in BUILD, which must be built, with the header's
-implementation instead of the libraries. With VARVE_TEST_BRIEF=1, the sweeps are brief.
+implementation instead of the libraries. With VARVE_TEST_BRIEF=1, the sweeps are brief. It also
+checks that the README's program links no feature, which inlining could change.
 """
 
 import json
@@ -14,6 +15,9 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+
+from linked_features import check_no_feature
+from test_single_file import HEADER, first_program
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = re.compile(r"varve_((unit|log|concurrency|recovery|model|golden)_tests|crash|"
@@ -26,13 +30,17 @@ def output_of(*command, cwd):
 
 
 def compile_implementation(compiler, folder):
-    output_of(sys.executable, "-B", ROOT / "scripts/amalgamate.py", "--output", "varve.hpp",
-              cwd=folder)
-    (folder / "varve.cpp").write_text('#define VARVE_IMPLEMENTATION\n#include "varve.hpp"\n')
+    output_of(sys.executable, "-B", ROOT / "scripts/amalgamate.py", "--output", HEADER, cwd=folder)
+    (folder / "varve.cpp").write_text(f"#define VARVE_IMPLEMENTATION\n#include <{HEADER}>\n")
+    (folder / "main.cpp").write_text(first_program())
     launcher = ["ccache"] if shutil.which("ccache") else []
-    # The tests' objects refer to the namespace of the libraries.
-    output_of(*launcher, compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-Werror", "-c",
-              "-DVARVE_NAMESPACE=v0", "varve.cpp", cwd=folder)
+    for source in "varve.cpp", "main.cpp":
+        # The tests' objects refer to the namespace of the libraries.
+        output_of(*launcher, compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-Werror", "-I.",
+                  "-ffunction-sections", "-fdata-sections", "-DVARVE_NAMESPACE=v0", "-c", source,
+                  cwd=folder)
+    output_of(compiler, "-Wl,--gc-sections", "main.o", "varve.o", "-o", "first", cwd=folder)
+    check_no_feature(folder / "varve.o", folder / "first")
 
 
 def link(program, build, folder):
@@ -71,7 +79,7 @@ def main(build, compiler, *ctest_arguments):
         link(Path(program), build, folder)
     (folder / "CTestTestfile.cmake").write_text("".join(registration(one, folder) for one in tests))
     ctest = ["ctest", "--output-on-failure", "--no-tests=error", "--timeout", "900",
-             "--parallel", str(os.cpu_count()), *ctest_arguments]
+             "--parallel", str(os.cpu_count() + 2), *ctest_arguments]
     return subprocess.run(ctest, cwd=folder).returncode
 
 

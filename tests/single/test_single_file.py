@@ -13,6 +13,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from linked_features import check_no_feature
+
 ROOT = Path(__file__).resolve().parents[2]
 GENERATOR = [sys.executable, "-B", ROOT / "scripts/amalgamate.py"]
 PAGE = "docs/library/single-file.md"
@@ -66,6 +68,11 @@ def block(page, language):
     return re.search(rf"^```{language}\n(.*?)^```$", (ROOT / page).read_text(), re.S | re.M)[1]
 
 
+def first_program():
+    """The README's program, for a project that has the implementation in another file."""
+    return re.sub(".*VARVE_IMPLEMENTATION.*", "", block("README.md", "cpp"))
+
+
 def namespace_of(header):
     return re.search(r"#define VARVE_NAMESPACE (\w+)", header.read_text())[1]
 
@@ -79,7 +86,7 @@ class Project(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.folder)
         cls.call(*GENERATOR, "--output", HEADER)
         cls.write("varve.cpp", block(PAGE, "cpp"))
-        cls.write("main.cpp", re.sub(".*VARVE_IMPLEMENTATION.*", "", block("README.md", "cpp")))
+        cls.write("main.cpp", first_program())
 
     @classmethod
     def write(cls, name, text):
@@ -125,12 +132,7 @@ class Make(Project):
         self.assertNotIn("FaultyStorage", self.call("nm", "orders-app"))
 
     def test_the_first_program_links_no_feature(self):
-        compiled = self.call("nm", "--demangle", "varve.o")
-        linked = self.call("nm", "--demangle", "orders-app")
-        for name in ("Cleaner Compactor KeyMap KeyGuard KeyScan JournalMember JournalStore "
-                     "RingWriter AsyncAppends CompletionQueue Replica ReplicaWriter").split():
-            self.assertTrue(f"detail::{name}::" in compiled, f"{name} does not exist")
-            self.assertFalse(f"detail::{name}::" in linked, f"{name} is linked")
+        check_no_feature(self.folder / "varve.o", self.folder / "orders-app")
 
     def test_vector_instructions_are_chosen_at_run_time(self):
         self.check_vector_instructions("orders-app")
