@@ -20,9 +20,9 @@ what_failed() {
        lines-- > 0' "$1"
 }
 
-# Prints the CPU time of this shell's finished children, in seconds.
+# cpu_seconds [PID]: prints the CPU time of the finished children of this shell, or of that one.
 cpu_seconds() {
-  awk -v ticks="$(getconf CLK_TCK)" '{ sub(/.*\) /, ""); print int(($14 + $15) / ticks) }' "/proc/$$/stat"
+  awk -v ticks="$(getconf CLK_TCK)" '{ sub(/.*\) /, ""); print int(($14 + $15) / ticks) }' "/proc/${1:-$$}/stat"
 }
 
 # step COMMAND..: runs one check and counts its tests, or counts it as one test if it ran no ctest.
@@ -48,7 +48,7 @@ step() {
 
 ci_stage() {
   case $1 in
-    test) step ./dev test --full ;;
+    test) step ./dev test --ci ;;
     shipped) await_ahead && step ./dev check shipped ;;
     single) VARVE_TEST_BRIEF=1 step ./dev single g++ ;;
     format) step ./dev format --check ;;
@@ -99,16 +99,20 @@ run_tier() {
   ((failed == 0))
 }
 
-# Uses the CPU while tests wait. The later stages repeat what failed here, and report it.
+# Uses the CPU while tests wait, and prints how much. The later stages repeat what failed here, and
+# report it.
 work_ahead() {
   nice -n 19 ./dev build shipped &>/dev/null || true
   nice -n 19 /usr/bin/python3 scripts/lint.py --build build/dev --jobs "$(nproc)" &>/dev/null || true
-  echo
+  local shell=$BASHPID
+  cpu_seconds "$shell"
 }
 
 # Waits for the end of work_ahead, if it runs.
 await_ahead() {
-  [[ -z $ahead ]] || read -r -u "$ahead" || true
+  local began=$SECONDS cpu
+  [[ -n $ahead ]] && read -r -u "$ahead" cpu || return 0
+  timings+=$(say "building shipped and linting ahead took $((SECONDS - began)) s more, and $cpu s of CPU time")$'\n'
 }
 
 ci() {
