@@ -202,7 +202,9 @@ TEMPLATE_TEST_CASE("large files: a trim inside the only segment frees space", "[
       REQUIRE(volume.used_bytes("log") + 2'000'000 < before);
       REQUIRE(verify(volume.path("log")).value().intact());
       require_intact(service.log());
-      if (start == 1750) require_takes_appends(service.log());
+      if (start != 1750) continue;
+      REQUIRE(std::filesystem::file_size(volume.path("log/CHECKPOINT.spare")) != 0);
+      require_takes_appends(service.log());
     }
   });
 }

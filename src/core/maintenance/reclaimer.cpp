@@ -77,12 +77,13 @@ Result<void> Reclaimer::finish_trim() {
   remove_dropped();
   hand_over();
   // A replica's entries must first be released, so the background does it there.
-  if (core_.replicated) return {};
-  if (!space_.erases_at_once()) {
+  Result<void> erased;
+  if (!core_.replicated && space_.erases_at_once())
+    erased = erase_head(/*waits=*/true);
+  else
     (void)guarded([&] { free_head(/*is_full=*/false); });
-    return {};
-  }
-  auto erased = erase_head(/*waits=*/true);
+  // Before another program takes what was freed. The next append may need no space, or never come.
+  (void)guarded([&] { (void)core_.reserve.keep(); });
   if (erased || core_.failure.happened()) return erased;
   return prefixed("the records are removed, but still on the disk: ", erased.error());
 }
