@@ -268,6 +268,10 @@ struct Options {
   // once the log was opened for writing with one that encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};
 
+  // For a tool that maintains the logs of other programs: an existing log stays in plain text, or
+  // encrypted, whatever Cipher::encrypts_new_data says.
+  bool keep_encryption = false;
+
   // Shares its syncs with the journal's other logs; see journal.hpp. Null: the log syncs its own
   // files. A log that needs a journal after a crash looks here first, and then at the journal's
   // earlier path. If both fail, opening for writing returns Errc::corrupt.

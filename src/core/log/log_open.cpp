@@ -207,6 +207,7 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                                     const std::shared_ptr<detail::OpenJournal>& journal) {
+  options.keep_encryption = options.keep_encryption && detail::has_manifest(*storage);
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !detail::has_manifest(*storage))
     VARVE_TRY(detail::create_readers_file(*storage));
