@@ -33,4 +33,9 @@ VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
 VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
     const std::filesystem::path& directory, bool create, std::optional<std::uint32_t> file_mode);
 
+// The same with `create`, for a log that another user may run. If root makes the directory, it gets
+// the owner and group of its parent, and so do its files.
+VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_restore_target(
+    const std::filesystem::path& directory, std::optional<std::uint32_t> file_mode = {});
+
 }  // namespace varve::inline v0
