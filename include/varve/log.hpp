@@ -249,6 +249,14 @@ class VARVE_EXPORT Log {
     return find(detail::ceil_timestamp(time));
   }
 
+  // The same by RecordView::append_time, which the application cannot set. It is a binary search,
+  // and fails for damage only if that hides the result.
+  Result<Offset> find_append_time(Timestamp time) const;
+  template <class Duration>
+  Result<Offset> find_append_time(std::chrono::sys_time<Duration> time) const {
+    return find_append_time(detail::ceil_timestamp(time));
+  }
+
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
   // The active segment is sealed for this once it holds about 1 MiB of removed records, or when the
   // disk is full. Their space may be freed later; see Options::reuse_segments. Pins do not hold it

@@ -1,6 +1,7 @@
 // Record, what is appended, and RecordView, what is read.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -106,14 +107,17 @@ class HeadersView {
   Bytes encoded_{};
 };
 
+// Appends within this time of one another may share the append time of the first.
+inline constexpr std::chrono::milliseconds append_time_precision{10};
+
 // A record as the log holds it. Its bytes live in the log's own storage or, of a compressed batch,
 // in the Reader that gave it: they stay valid until that moves on or is destroyed.
 struct RecordView {
   Offset offset{};
   Epoch epoch{};
   Timestamp timestamp{};  // the record's own, or the time of its append
-  // When the log took it, to the precision of its frame (compaction: of its neighbours); never runs
-  // backwards.
+  // When the log took it, to append_time_precision; never runs backwards. Compaction may give a
+  // record that of a later neighbour.
   Timestamp append_time{};
   std::optional<Bytes> key{};
   std::optional<Bytes> value{};

@@ -32,6 +32,11 @@ Result<Offset> find_time(const SharedLog& log, PyObject* timestamp_ms) {
   return without_gil([&] { return log->find(time); });
 }
 
+Result<Offset> find_append_time(const SharedLog& log, PyObject* append_time_ms) {
+  const Timestamp time = to_timestamp(append_time_ms);
+  return without_gil([&] { return log->find_append_time(time); });
+}
+
 Result<void> truncate_prefix(const SharedLog& log, PyObject* new_start) {
   const Offset start = to_offset(new_start, "new_start");
   return without_gil([&] { return log->truncate_prefix(start); });
@@ -78,6 +83,7 @@ void add_logs(PyObject* module) {
   add_function<epoch_of>(module, "epoch");
   add_function<read_one>(module, "read_one");
   add_function<find_time>(module, "find_time");
+  add_function<find_append_time>(module, "find_append_time");
   add_function<truncate_prefix>(module, "truncate_prefix");
   add_function<truncate_suffix>(module, "truncate_suffix");
   add_function<restart_log>(module, "restart_at");

@@ -249,6 +249,10 @@ class Log:
         """
         return _native.find_time(self._log, timestamp_ms)
 
+    def find_append_time(self, append_time_ms: int) -> int:
+        """Like find_time, by StoredRecord.append_time_ms, which the application cannot set."""
+        return _native.find_append_time(self._log, append_time_ms)
+
     def truncate_prefix(self, new_start: int) -> None:
         """Durably removes the records below `new_start`, pinned ones too.
 

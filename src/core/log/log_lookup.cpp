@@ -144,17 +144,45 @@ class TimeSearch {
   std::optional<Timestamp> last_append_{};
 };
 
-}  // namespace
-}  // namespace detail
+// The first record from `from` on that is not damaged; nullopt if there is none.
+Result<std::optional<RecordView>> first_intact(Reader& reader, Offset from) {
+  for (reader.seek(from);;) {
+    auto record = reader.next();
+    if (record.has_value() || record.error() != Errc::corrupt) return record;
+    const auto damaged = record.error().damaged_offsets();
+    if (!damaged || damaged->end <= from) return record;
+    from = damaged->end;
+    reader.seek(from);
+  }
+}
 
-Result<Offset> Log::find(Timestamp time) const {
-  impl_->show_queued();
-  detail::LogCore& core = *impl_->core;
+// Append times never decrease, so this needs no index of its own.
+Result<Offset> search_append_time(const Log& log, const LogCore& core, Timestamp time) {
+  const Offset end{core.visible_end(Visible::committed)};
+  Reader reader = log.reader(end, {.until = end, .visible = Visible::committed});
+  Offset low = std::min(Offset{core.marks.start.load(std::memory_order_acquire)}, end);
+  for (Offset high = end; low < high;) {
+    const Offset middle = low + (high - low) / 2;
+    VARVE_TRY_ASSIGN(const auto record, first_intact(reader, middle));
+    if (record && record->append_time < time)
+      low = record->offset + 1;
+    else
+      high = middle;
+  }
+  // Damaged records from here on may have been appended at any time up to the next intact one.
+  reader.seek(low);
+  VARVE_TRY_ASSIGN(const auto found, reader.next());
+  return found ? found->offset : end;
+}
+
+// Repeats the search if the log has changed under it.
+template <class Search>
+Result<Offset> search_beside_writer(LogCore& core, const Search& search) {
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;;) {
     const std::uint64_t version = core.current.list_number();
     const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
-    auto found = detail::TimeSearch(*this, core, time).run();
+    auto found = search();
     if (found) return found;
     // The records that were searched may have been truncated or replaced meanwhile.
     if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
@@ -162,9 +190,26 @@ Result<Offset> Log::find(Timestamp time) const {
     // Truncation may overtake the search any number of times, and that is never an error.
     if (truncated && found.error() == Errc::offset_out_of_range) continue;
     const bool changed = truncated || core.current.list_number() != version;
-    if (!changed || attempt++ == detail::attempts_beside_writer)
-      return detail::in_log(*core.storage, found.error());
+    if (!changed || attempt++ == attempts_beside_writer)
+      return in_log(*core.storage, found.error());
   }
+}
+
+}  // namespace
+}  // namespace detail
+
+Result<Offset> Log::find(Timestamp time) const {
+  impl_->show_queued();
+  detail::LogCore& core = *impl_->core;
+  return detail::search_beside_writer(core,
+                                      [&] { return detail::TimeSearch(*this, core, time).run(); });
+}
+
+Result<Offset> Log::find_append_time(Timestamp time) const {
+  impl_->show_queued();
+  detail::LogCore& core = *impl_->core;
+  return detail::search_beside_writer(
+      core, [&] { return detail::search_append_time(*this, core, time); });
 }
 
 Result<OwnedRecord> Log::read(Offset offset) const {
