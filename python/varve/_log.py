@@ -179,7 +179,8 @@ class Log:
         """Returns the record at exactly that offset. Use read for consecutive records.
 
         Raises Code.OFFSET_OUT_OF_RANGE (the log does not hold it, also after compaction),
-        Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing) or OSError.
+        Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.TIMED_OUT (its
+        append has waited for its sync for 3 s), Code.CLOSED or OSError.
         """
         return _native.read_one(self._log, offset)
 

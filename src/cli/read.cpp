@@ -58,7 +58,7 @@ class Printer {
 };
 
 Visible visible_to(const ReadCommand& command) {
-  return command.uncommitted ? Visible::appended : Visible::committed;
+  return command.uncommitted ? Visible::appended : Visible::acknowledged;
 }
 
 // Reads up to the end that the log has now, unless it is followed: a writer may be faster than us.
@@ -85,8 +85,8 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
                     offset_of(log, End{}, Counting::exact, visible_to(command)).value());
     const auto floor =
         std::holds_alternative<Start>(command.from) ? std::nullopt : std::optional(from);
-    reader_ =
-        log.reader(*std::exchange(until_offset_, std::nullopt), {floor, visible_to(command), true});
+    const Offset top = std::max(*std::exchange(until_offset_, std::nullopt), from);
+    reader_ = log.reader(top, {floor, visible_to(command), true});
     return;
   }
   if (const auto* time = std::get_if<Timestamp>(&command.from)) from_time_ = *time;

@@ -1,5 +1,6 @@
 // Log: looking up one record by offset or by time.
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -67,7 +68,7 @@ class TimeSearch {
       const auto list = core_.current.list();
       TimeMarker marker;
       VARVE_TRY_ASSIGN(const OffsetRange range, candidates(*list, from, marker));
-      Reader reader = log_.reader(range.begin);
+      Reader reader = log_.reader(range.begin, {.visible = Visible::committed});
       std::optional<Offset> found;
       bool skips = false;
       for (const RecordView& record : reader) {
@@ -131,7 +132,8 @@ class TimeSearch {
         is_future(time_.time_since_epoch().count(), clock_ms_))
       return false;
     if (!last_append_) {
-      Reader last = log_.reader(Offset{core_.visible_end(Visible::committed)} - 1);
+      Reader last = log_.reader(Offset{core_.visible_end(Visible::committed)} - 1,
+                                {.visible = Visible::committed});
       last_append_ = last.advance() ? last.record().append_time : Timestamp::min();
     }
     return record.timestamp <= std::max(*last_append_, record.append_time);
@@ -195,10 +197,22 @@ Result<Offset> search_beside_writer(LogCore& core, const Search& search) {
   }
 }
 
+// A caller may know the offset from end_offset(), and must not fail because a sync is running.
+Result<void> await_acknowledged(const Log& log, const LogCore& core, Offset offset) {
+  constexpr std::chrono::seconds patience{3};
+  if (offset.value < core.visible_end(Visible::acknowledged)) return {};
+  // With Background::manual, nobody else may sync what append_async() has queued.
+  auto synced = core.refresher ? log.wait(offset, patience) : log.wait(offset, Ack::disk, patience);
+  if (synced || synced.error() != Errc::timed_out) return synced;
+  return Error(Errc::timed_out, "the append of offset " + std::to_string(offset.value) +
+                                    " still waits for its sync");
+}
+
 }  // namespace
 }  // namespace detail
 
 Result<Offset> Log::find(Timestamp time) const {
+  VARVE_TRY(impl_->check_open());
   impl_->show_queued();
   detail::LogCore& core = *impl_->core;
   return detail::search_beside_writer(core,
@@ -206,6 +220,7 @@ Result<Offset> Log::find(Timestamp time) const {
 }
 
 Result<Offset> Log::find_append_time(Timestamp time) const {
+  VARVE_TRY(impl_->check_open());
   impl_->show_queued();
   detail::LogCore& core = *impl_->core;
   return detail::search_beside_writer(
@@ -213,6 +228,7 @@ Result<Offset> Log::find_append_time(Timestamp time) const {
 }
 
 Result<OwnedRecord> Log::read(Offset offset) const {
+  VARVE_TRY(impl_->check_open());
   VARVE_TRY(impl_->await_queued(offset + 1, Visible::committed));
   const OffsetRange held{start_offset(), high_watermark()};
   const auto absent = [&](const std::string& why) {
@@ -222,6 +238,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +
                   std::to_string(held.end.value) + ")");
+  VARVE_TRY(detail::await_acknowledged(*this, *impl_->core, offset));
   Reader cursor = reader(offset, {.until = offset + 1});
   std::optional<OwnedRecord> record;
   // The second advance() reports a disk failure during the copy.

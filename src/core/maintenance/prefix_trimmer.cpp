@@ -120,8 +120,8 @@ Result<void> PrefixTrimmer::replace_checkpoint(const std::optional<CheckpointMet
 // may be too high.
 std::uint64_t PrefixTrimmer::checkpoint_limit(const CheckpointMeta& checkpoint,
                                               std::uint64_t enough) const {
-  const auto holds =
-      with_pin_holds(with_replication_holds({}, core_), core_, pins_, core_.clock.read(), enough);
+  const auto holds = with_pin_holds(with_replication_holds({}, core_), core_, pins_,
+                                    core_.clock.read(), enough, Deletion::checkpoint);
   if (!holds) return 0;  // an unreadable pin may protect any record
   const DeletionLimit allowed = limit(Deletion::checkpoint, *holds);
   core_.room.set_holder(Deletion::checkpoint, holder_below(allowed, checkpoint.trim_offset));
