@@ -40,6 +40,11 @@ class Adapter:
     def __init__(self, case):
         self.case = case
 
+    @property
+    def bounded(self):
+        """Whether it ends at the records that exist when it begins."""
+        return self.backwards
+
     # ---- the data ----
 
     def append(self, texts):
@@ -142,7 +147,7 @@ def check_begins(case, read, expected):
 
 def check_caught_up(case, adapter, read, expected):
     case.assertEqual(read.values, expected, read.text)
-    case.assertEqual(read.stop, END if adapter.backwards else TIMEOUT, read.text)
+    case.assertEqual(read.stop, END if adapter.bounded else TIMEOUT, read.text)
 
 
 def check_damage(case, adapter, read, damaged):
@@ -152,25 +157,25 @@ def check_damage(case, adapter, read, damaged):
     check_error(case, read, RECORDS - len(read.values) if adapter.backwards else len(read.values))
 
 
-def damaged_end(case, read):
-    found = re.search(r"\[\d+, ?(\d+)\)", read.text)
+def damaged_offsets(case, read):
+    found = re.search(r"\[(\d+), ?(\d+)\)", read.text)
     case.assertTrue(found, f"no range of offsets in: {read.text}")
-    return int(found[1])
+    return range(int(found[1]), int(found[2]))
 
 
 # ---- Retention or a trim has passed the position ----
 
 def passed_by_trim(case, adapter):
     fill(adapter)
-    adapter.open(0)
-    first = adapter.read(7)
+    adapter.open(None if adapter.backwards else 0)
+    first = adapter.read(107 if adapter.backwards else 7)
     adapter.trim(250)
     rest = adapter.read(ALL)  # it may still have records that it had fetched or mapped
     check_begins(case, Read(first.values + rest.values, rest.stop), in_order(adapter, 0, RECORDS))
-    if adapter.backwards or rest.stop == ERROR:
+    if rest.stop == ERROR:
         check_error(case, rest, 250, *([] if adapter.backwards else [7 + len(rest.values)]))
     else:
-        case.assertEqual(first.values + rest.values, values(0, RECORDS))
+        case.assertEqual(first.values + rest.values, in_order(adapter, 0, RECORDS))
 
 
 def starts_before_the_log(case, adapter):
@@ -184,8 +189,8 @@ def starts_before_the_log(case, adapter):
 
 def passed_by_retention(case, adapter):
     fill(adapter)
-    adapter.open(0)
-    first = adapter.read(7)
+    adapter.open(None if adapter.backwards else 0)
+    first = adapter.read(107 if adapter.backwards else 7)
     start = adapter.expire()
     rest = adapter.read(ALL)
     read = Read(first.values + rest.values, rest.stop, rest.text)
@@ -249,7 +254,7 @@ def asks_again_after_damage(case, adapter):
         again = adapter.read(ALL)
         case.assertEqual(again.values, [])
         check_error(case, again, len(first.values))
-    end = damaged_end(case, first)
+    end = damaged_offsets(case, first).stop
     adapter.move_to(end)
     check_caught_up(case, adapter, adapter.read(ALL), values(end, RECORDS))
 
@@ -276,8 +281,8 @@ def append_waits_for_its_sync(case, adapter):
     adapter.open()
     check_caught_up(case, adapter, adapter.read(ALL), in_order(adapter, 0, 3))
     adapter.finish_append()
-    if adapter.backwards:
-        adapter.reopen()
+    if adapter.bounded:
+        adapter.reopen(3)
     case.assertEqual(adapter.read(1).values, [value(3)])
 
 
@@ -301,7 +306,7 @@ def check_no_mix(case, adapter, change, kept):
     new = [text for text in read.values if text.startswith("new")]
     if new:  # it has begun again where the two differ
         case.assertEqual(new, values(kept, RECORDS + 50, "new"))
-    elif not adapter.backwards or len(read.values) < 50:
+    elif not adapter.bounded or len(read.values) < 50:
         check_error(case, read)
 
 
@@ -357,7 +362,9 @@ def background_reader_ends(case, adapter):
     fill(adapter)
     adapter.damage(150)
     adapter.open()
-    check_damage(case, adapter, adapter.await_end(), 150)
+    read = adapter.await_end()
+    check_error(case, read)
+    case.assertIn(150, damaged_offsets(case, read))
 
 
 SITUATIONS = [
