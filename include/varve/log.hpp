@@ -16,7 +16,7 @@
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/checkpoint.hpp"
-#include "varve/detail/base/ceil_timestamp.hpp"
+#include "varve/detail/base/floor_timestamp.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
 #include "varve/named_reader.hpp"
@@ -37,8 +37,6 @@ namespace varve::inline v0 {
 
 namespace detail {
 struct LogAccess;
-template <class T>
-concept TextLike = std::convertible_to<const T&, std::string_view> && !std::is_null_pointer_v<T>;
 }  // namespace detail
 
 // The log. All members may be called from any thread, also while another one calls close(): they
@@ -97,23 +95,21 @@ class VARVE_EXPORT Log {
   // Errc::closed, Errc::read_only. Errc::corrupt: a file that is not the log's has the name of its
   // next segment. Errc::offset_out_of_range: there are no more offsets. May throw std::bad_alloc:
   // then the record may or may not be in the log. Errc::conflict, Errc::full: see AppendOptions.
-  Result<Offset> append(const Record& record, AppendOptions options = {});
+  Result<Offset> append(const AnyRecord& record, AppendOptions options = {}) {
+    return append_record(record.view(), options);
+  }
+  template <std::convertible_to<const Record&> Named>  // saves the conversion
+  Result<Offset> append(const Named& record, AppendOptions options = {}) {
+    return append_record(record, options);
+  }
 
-  // The same for a record with only a value, as text or bytes, or with a key and a value as text:
-  // `log.append("paid")`. Text is whatever converts to std::string_view, except nullptr.
-  template <detail::TextLike Text>
-  Result<Offset> append(const Text& value, AppendOptions options = {}) {
-    return append(Record{.value = bytes(std::string_view(value))}, options);
+  // The same for a record with only a value, or with a key and a value: `log.append("paid")`.
+  // `append("key", {})` does not compile, because `{}` could be the value or the options.
+  Result<Offset> append(AnyBytes value, AppendOptions options = {}) {
+    return append_record({.value = value}, options);
   }
-  template <std::convertible_to<Bytes> Binary>
-  Result<Offset> append(const Binary& value, AppendOptions options = {}) {
-    return append(Record{.value = Bytes(value)}, options);
-  }
-  template <detail::TextLike Key, detail::TextLike Text>
-  Result<Offset> append(const Key& key, const Text& value, AppendOptions options = {}) {
-    return append(
-        Record{.key = bytes(std::string_view(key)), .value = bytes(std::string_view(value))},
-        options);
+  Result<Offset> append(AnyBytes key, AnyBytes value, AppendOptions options = {}) {
+    return append_record({.key = key, .value = value}, options);
   }
 
   // Appends the records as one atomic batch: all of them or none, even across a crash. An empty
@@ -137,12 +133,15 @@ class VARVE_EXPORT Log {
   // Options::async_bytes_max would be in flight; see AppendOptions::room_timeout and watch_room()),
   // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only, or
   // the system's if no thread starts.
-  Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
+  Result<void> append_async(const AnyRecord& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
                             SubmitHandler done);
-  template <detail::TextLike Text>
-  Result<void> append_async(const Text& value, AppendOptions options, SubmitHandler done) {
-    return append_async(Record{.value = bytes(std::string_view(value))}, options, std::move(done));
+  Result<void> append_async(AnyBytes value, AppendOptions options, SubmitHandler done) {
+    return append_async(AnyRecord{.value = value}, options, std::move(done));
+  }
+  Result<void> append_async(AnyBytes key, AnyBytes value, AppendOptions options,
+                            SubmitHandler done) {
+    return append_async(AnyRecord{.key = key, .value = value}, options, std::move(done));
   }
 
   // Appends already encoded batches if the log ends at `expected_end`, without waiting for a flush.
@@ -244,9 +243,9 @@ class VARVE_EXPORT Log {
   // are those of Reader::next(). A record that got its timestamp from a clock that was ahead matches
   // a time up to the present only if the next record with a plausible timestamp does.
   Result<Offset> find(Timestamp time) const;
-  template <class Duration>  // of the system's clock, say
+  template <class Duration>  // fractions of a millisecond are cut off, as when a time is stored
   Result<Offset> find(std::chrono::sys_time<Duration> time) const {
-    return find(detail::ceil_timestamp(time));
+    return find(detail::floor_timestamp(time));
   }
 
   // The same by RecordView::append_time, which the application cannot set. It is a binary search,
@@ -254,7 +253,7 @@ class VARVE_EXPORT Log {
   Result<Offset> find_append_time(Timestamp time) const;
   template <class Duration>
   Result<Offset> find_append_time(std::chrono::sys_time<Duration> time) const {
-    return find_append_time(detail::ceil_timestamp(time));
+    return find_append_time(detail::floor_timestamp(time));
   }
 
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
@@ -296,7 +295,7 @@ class VARVE_EXPORT Log {
   // or an I/O error, reopen the log to see the outcome.
   Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
                                     const CheckpointOptions& options = {});
-  Result<CheckpointInfo> checkpoint(Offset offset, Bytes state,
+  Result<CheckpointInfo> checkpoint(Offset offset, AnyBytes state,
                                     const CheckpointOptions& options = {});
 
   // Opens the checkpoint, or returns nullopt if the log has none. Works on a read-only log too. A
@@ -437,6 +436,8 @@ class VARVE_EXPORT Log {
   friend struct detail::LogAccess;
   struct Impl;
   explicit Log(std::unique_ptr<Impl> impl) noexcept;
+
+  Result<Offset> append_record(const Record& record, AppendOptions options);
 
   std::unique_ptr<Impl> impl_;
 };

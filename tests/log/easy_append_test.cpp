@@ -27,7 +27,7 @@ TEST_CASE("append: text and bytes are values, and are durable", "[log][append]")
   Log log = open_log(directory.path(), Options{});
   CHECK(log.append("paid").value() == Offset{0});
   CHECK(log.durable_offset() == Offset{1});
-  REQUIRE(log.append(long_text(1), {}));
+  REQUIRE(log.append(long_text(1)));
   REQUIRE(log.append(std::string_view(), os_ack));
   REQUIRE(log.append(bytes(long_text(2))));
   REQUIRE(log.append(std::vector{std::byte{'b'}, std::byte{0}}));

@@ -1,6 +1,7 @@
 // The platform layer for Linux, with glibc or musl.
 #include <dirent.h>
 #include <fcntl.h>
+#include <link.h>
 #include <linux/fiemap.h>
 #include <linux/futex.h>
 #include <sched.h>
@@ -571,6 +572,18 @@ int exclude_from_fork(std::byte* begin, std::size_t size) noexcept {
 
 int zero_pages(std::byte* begin, std::size_t size) noexcept {
   return ::madvise(begin, size, MADV_DONTNEED);
+}
+
+// dladdr() is slower, and finds nothing in a static program.
+bool holds_constants(const void* address) noexcept {
+  const auto has = [](dl_phdr_info* image, std::size_t /*size*/, void* sought) {
+    const std::uintptr_t within = reinterpret_cast<std::uintptr_t>(sought) - image->dlpi_addr;
+    for (const auto& segment : std::span(image->dlpi_phdr, image->dlpi_phnum))
+      if (segment.p_type == PT_LOAD && within - segment.p_vaddr < segment.p_memsz)
+        return (segment.p_flags & PF_W) == 0 ? 1 : -1;
+    return 0;
+  };
+  return ::dl_iterate_phdr(has, const_cast<void*>(address)) > 0;
 }
 
 BusError bus_error(const siginfo_t& info) noexcept {

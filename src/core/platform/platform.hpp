@@ -149,6 +149,9 @@ int exclude_from_fork(std::byte* begin, std::size_t size) noexcept;
 // Frees private anonymous pages, which then read as zeros.
 int zero_pages(std::byte* begin, std::size_t size) noexcept;
 
+// Whether any address lies in a part of the program, or of a shared library, that may hold literals.
+bool holds_constants(const void* address) noexcept;
+
 enum class BusError : std::uint8_t { sent, misaligned, bad_page };
 
 // Classifies a SIGBUS. Async-signal-safe.

@@ -1,4 +1,5 @@
 // The platform layer for macOS. It keeps to POSIX where it can, so that tests on Linux cover it.
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -237,6 +238,11 @@ int zero_pages(std::byte* begin, std::size_t size) noexcept {
 }
 
 // macOS on ARM reports a bad page as BUS_ADRALN.
+bool holds_constants(const void* address) noexcept {
+  Dl_info image{};
+  return ::dladdr(address, &image) != 0;
+}
+
 BusError bus_error(const siginfo_t& info) noexcept {
   const bool is_fault =
       info.si_code == BUS_ADRERR || info.si_code == BUS_OBJERR || info.si_code == BUS_ADRALN;
