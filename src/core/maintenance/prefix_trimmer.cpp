@@ -202,8 +202,11 @@ Result<PrefixTrimmer::Due> PrefixTrimmer::find_due(const Retention& retention, L
   const SegmentAges::View log{due.sealed, version->segments->active.get(), end.append_time_ms,
                               time.now_ms};
   const auto last_append = [&](std::size_t i) { return ages_.last_append(log, i); };
-  const Expiry expiry =
-      expire(retention, {due.sealed, end.next_position, time.expiry_ms, last_append});
+  // A step of the clock counts before it is stored.
+  ClockSteps clock = version->facts->clock;
+  core_.clock.update(clock, {{version->facts->start_offset}, {end.next_offset}});
+  const Expiry expiry = expire(retention, {due.sealed, end.next_position, time.expiry_ms,
+                                           last_append, std::move(clock), time.now_ms});
   if (expiry.next_in) be_called_in(next, *expiry.next_in);
   if (expiry.segments != 0) due.expired = due.sealed[expiry.segments - 1].end_offset;
   if (!core_.options.delete_consumed || due.sealed.empty()) {

@@ -16,6 +16,7 @@
 #include <ctime>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "varve/detail/base/deadline.hpp"
 
@@ -115,6 +116,14 @@ int blank_unwritten(int fd, std::span<std::byte> bytes, off_t position) noexcept
 ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
 
 bool is_copy_on_write(int fd) noexcept;
+
+// Both are false if the system does not tell.
+bool is_on_network(int fd) noexcept;
+bool lacks_journal(int fd) noexcept;
+
+// The name of a quota that statvfs(3) does not show, or empty. Its limit may be set later.
+std::string quota_of(int fd);
+std::uint64_t room_in_quota(const std::string& quota) noexcept;  // the maximum without a limit
 
 // Whether a directory of a few names has no block, and needs one to grow.
 bool has_small_directories(int fd) noexcept;

@@ -196,6 +196,18 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
   return 0;
 }
 
+bool is_on_network([[maybe_unused]] int fd) noexcept {
+#ifdef __APPLE__
+  struct statfs status {};
+  return ::fstatfs(fd, &status) == 0 && (status.f_flags & MNT_LOCAL) == 0;
+#else
+  return false;
+#endif
+}
+
+bool lacks_journal(int /*fd*/) noexcept { return false; }
+std::string quota_of(int /*fd*/) { return {}; }
+std::uint64_t room_in_quota(const std::string& /*quota*/) noexcept { return UINT64_MAX; }
 bool has_small_directories(int /*fd*/) noexcept { return false; }
 std::optional<bool> has_fast_commit(int /*fd*/) noexcept { return false; }
 

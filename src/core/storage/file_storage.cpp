@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -156,10 +155,7 @@ class FileStorage final : public StorageBackend {
   std::optional<std::uint64_t> available_bytes() const noexcept override {
     const auto use = directory_->try_use();
     if (!use) return std::nullopt;
-    struct statvfs status {};
-    // A tmpfs without a limit reports no blocks at all.
-    if (::fstatvfs(fd(), &status) != 0 || status.f_blocks == 0) return std::nullopt;
-    return std::uint64_t{status.f_bavail} * status.f_frsize;
+    return free_bytes(*directory_);
   }
 
   Result<void> sync_names() override {
@@ -320,6 +316,7 @@ Result<std::shared_ptr<StorageBackend>> open_directory_storage(
   }
   auto opened = new_shared<Directory>();
   opened->copy_on_write = platform::is_copy_on_write(fd.get());
+  if (opened->copy_on_write) opened->quota = platform::quota_of(fd.get());
   opened->fd = std::move(fd);
   opened->path = full.native();
   opened->file_mode = file_mode;
@@ -354,6 +351,15 @@ Result<std::shared_ptr<StorageBackend>> open_restore_target(
     const std::filesystem::path& directory, std::optional<std::uint32_t> file_mode) {
   return detail::open_directory_storage(directory, detail::Missing::make_for_parent_owner,
                                         file_mode);
+}
+
+std::string file_system_risk(const std::filesystem::path& directory) {
+  const detail::Descriptor fd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (fd && detail::platform::is_on_network(fd.get()))
+    return "a network file system may neither exclude other writers nor keep synced records";
+  if (fd && detail::platform::lacks_journal(fd.get()))
+    return "ext4 without a journal can lose synced files when the power fails";
+  return {};
 }
 
 }  // namespace varve::inline v0

@@ -9,6 +9,7 @@
 
 #include "stream/base/cache_identity.hpp"
 #include "stream/base/own_files.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
@@ -133,7 +134,7 @@ class FileVolume final : public Volume {
   std::shared_ptr<StorageBackend> root_;
   std::filesystem::path path_;
   SharedFolder snapshots_;
-  const std::string boot_id_ = read_boot_id();
+  const std::string boot_id_ = detail::read_boot_id();
 };
 
 class MemoryVolume final : public Volume {
