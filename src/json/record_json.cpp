@@ -162,7 +162,7 @@ Result<void> read_json_fields(JsonRecordView& record, const JsonValue& object, D
       partition = &field;
     } else if (name == "offset" || name == "epoch") {
       was_read = was_read || field.kind != Kind::null;
-    } else if (name != "topic") {
+    } else if (name != "topic" && name != "append_time") {
       return malformed(
           fmt::format("unknown field {}; a record has key, value, headers, timestamp and partition",
                       quoted_name(name)));
