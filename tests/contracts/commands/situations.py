@@ -19,6 +19,8 @@ class Command:
 
     not_applicable = {}
     goes_back = False  # it keeps the records before its point, and not those from it on
+    copies = False  # its result is a new log
+    takes_time = True
 
     def __init__(self, case):
         self.case = case
@@ -71,7 +73,7 @@ class Command:
         raise NotImplementedError
 
     def give_away(self, user, group, mode):
-        """Gives the log, and an empty directory that the command is to fill, to that user."""
+        """Gives the log, and the place for its copy, to that user."""
         raise NotImplementedError
 
     def access(self):
@@ -107,6 +109,10 @@ def _refused(case, command, point):
     case.assertEqual(dry_run.returncode, result.returncode, dry_run.stderr)
     case.assertEqual(command.offsets(), before)
     return result.stderr
+
+
+def _points(command, offset, time):
+    return [offset, time] if command.takes_time else [offset]
 
 
 def _names_range(case, message, start):
@@ -170,14 +176,14 @@ def going_back_uses_the_append_time_unless_told(case, command):
 
 def point_after_the_data_is_refused(case, command):
     command.fill()
-    for point in RECORDS + 1, FAR_AHEAD:
+    for point in _points(command, RECORDS + 1, FAR_AHEAD):
         _names_range(case, _refused(case, command, point), 0)
 
 
 def point_before_the_data_is_refused(case, command):
     command.fill()
     command.delete_first(2)
-    for point in 1, LONG_AGO:
+    for point in _points(command, 1, LONG_AGO):
         _names_range(case, _refused(case, command, point), 2)
 
 
@@ -195,7 +201,9 @@ def nightly_trim_succeeds_whatever_is_old(case, command):
 
 def key_leaves_a_plain_log_plain(case, command):
     command.fill()
-    _done(case, command.run(None, *command.key_flags()))
+    result = command.run(None, *command.key_flags())
+    if "--encrypt" not in result.stderr:  # or it refuses, and names the flag that would
+        _done(case, result)
     case.assertFalse(command.is_encrypted())
 
 
@@ -206,8 +214,8 @@ def encrypted_log_stays_encrypted(case, command):
 
 def root_keeps_owner_and_mode(case, command):
     command.fill()
-    access = (10001, 10002, 0o640)
-    command.give_away(*access)
+    command.give_away(10001, 10002, 0o640)
+    access = (10001, 10002, 0o600 if command.copies else 0o640)  # a copy is private by default
     _done(case, command.run())
     files = command.access()
     case.assertIn("MANIFEST", files)
