@@ -37,6 +37,8 @@ class Package(Case):
                          ("é".encode(), b"x\0y", headers, 0))
         self.assertEqual(values(rest), [b"", b"b", b"cd", None])
         self.assertEqual(copy.find_time(1), 1)
+        self.assertEqual(copy.find_append_time(first.append_time_ms), 0)
+        self.assertEqual(copy.find_append_time(first.append_time_ms + 1), 5)
 
     def test_a_batch_keeps_its_temporary_values(self):
         log = self.open()
