@@ -45,7 +45,7 @@ typedef struct varve_record_view {
   const varve_header* headers;
   size_t header_count;
   int64_t timestamp_ms;   /* The record's own, or the time of its append. */
-  int64_t append_time_ms; /* When the log took it, to 10 ms. It never decreases. */
+  int64_t append_time_ms; /* When the log took it, to 25 ms. It never decreases. */
   uint32_t epoch; /* Rises when offsets may be used again: after a crash, truncation or restore. */
 } varve_record_view;
 
