@@ -47,9 +47,9 @@ struct LogAccess;
 // their handlers. On a replica they wait for the replicator, or return EDEADLK on its own thread;
 // the offsets, segments(), find() and reader() of a replica do not wait.
 //
-// After fork() a Log belongs to the parent: in the child, appends answer Errc::closed, and
-// destroying it does nothing to the log. Call nothing else there: another thread may have held a
-// lock when the process was copied.
+// After fork() a Log belongs to the parent: in the child, every call that can fail returns
+// Errc::closed, except that closing and destroying it do nothing. The offsets stay as they were, and
+// epoch(), segments() and metrics() are empty.
 //
 // start_offset() <= durable_offset() <= end_offset() always holds. Records in [start_offset(),
 // end_offset()) can be read; those below durable_offset() survive a loss of power. When a write or
@@ -78,8 +78,8 @@ class VARVE_EXPORT Log {
   ~Log();  // closes; an error in that is lost, so call close() to see it
 
   // Makes everything durable and marks the log as closed properly, so that the next open is instant
-  // (unless a full disk has no room for the mark). Appends after it answer Errc::closed. Calling it
-  // again only answers the same.
+  // (unless a full disk has no room for the mark). Appends and reads after it answer Errc::closed.
+  // Calling it again only answers the same.
   Result<void> close();
 
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.
@@ -192,7 +192,7 @@ class VARVE_EXPORT Log {
   // watched log changes, except that it polls read-only logs. Errors, after which `ready` is not
   // called: Errc::closed, Errc::invalid_argument (it is empty), or the system's if no thread starts.
   Result<Watch> watch(Offset offset, WatchHandler ready,
-                      Visible visible = Visible::committed) const;
+                      Visible visible = Visible::acknowledged) const;
 
   // Like watch(), for a retry after Errc::full, Errc::no_space or EAGAIN: calls `ready` when the
   // log, its disk and the queue of append_async() have room. A replica cannot see the other disks,
@@ -214,7 +214,8 @@ class VARVE_EXPORT Log {
 
   // Returns a copy of the record at exactly `offset`. Use a Reader for consecutive records. Errors:
   // Errc::offset_out_of_range if the offset is outside [start_offset(), high_watermark()) or has no
-  // record, for example after compaction; otherwise those of Reader::next().
+  // record, for example after compaction; Errc::timed_out if its append still waits for its sync
+  // after 3 s; otherwise those of Reader::next().
   Result<OwnedRecord> read(Offset offset) const;
 
   // Calls `handler` with every record from `from` on, existing and future ones: see
@@ -398,8 +399,8 @@ class VARVE_EXPORT Log {
   Offset end_offset() const noexcept;
   Offset durable_offset() const noexcept;
 
-  // Readers see the records below it by default, so who wants only new ones begins there. Without
-  // replication, the same as end_offset().
+  // Readers see the records below it once their appends are acknowledged, so a reader of new records
+  // begins there. Without replication, the same as end_offset().
   Offset high_watermark() const noexcept;
 
   // The epoch that new records get.

@@ -23,9 +23,9 @@ namespace varve::inline v0 {
 // in an error, at the latest where the records end that were verified together with it. Readers
 // take no lock that an appender waits for. One thread at a time.
 //
-// After Log::close it returns the records that the Log had, and then Errc::closed. It may outlive its
-// Log, and then catches up once more before that error. In a forked child, or if the Log was closed
-// before the Reader was made, every read returns Errc::closed.
+// After Log::close it returns the records that the Log had, and then Errc::closed. It catches up once
+// more before that error if it has just returned a writer's last records, or has outlived its Log.
+// In a forked child, or if the Log was closed before the Reader was made, every read fails so.
 //
 //   for (const RecordView& record : reader) ...       // stops when caught up, or at an error
 //   if (auto status = reader.status(); !status) ...   // which of the two it was

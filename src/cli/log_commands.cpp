@@ -73,7 +73,7 @@ void add_read(Command& varve) {
                                    "Wait for new records at the end, until interrupted");
   command
       .flag("--uncommitted", read.uncommitted,
-            "Also print a replica's records that it does not know to be committed")
+            "Also print records that wait for their sync, or for a replica's commit")
       .excludes(follow);
   command
       .flag("--newest-first", read.newest_first,

@@ -25,8 +25,8 @@ int varve_read_one(const varve_log* log, uint64_t offset, const varve_record_vie
 void varve_record_free(const varve_record_view* record);
 
 /* A cursor over a log, for one thread at a time. After varve_shutdown it returns the records that
- * the log had, and then CLOSED. It may outlive its log, and then returns VARVE_END once more before
- * that error. In a forked child, its reads return CLOSED. */
+ * the log had, and then CLOSED. VARVE_END comes once more before that error if it has just returned
+ * a writer's last records, or has outlived its log. In a forked child, its reads return CLOSED. */
 typedef struct varve_reader varve_reader;
 
 enum {

@@ -204,8 +204,7 @@ Result<void> Follower::refresh_end() {
 Result<void> Follower::sync_if_abandoned() {
   const std::lock_guard lock(mutex_);
   const std::uint64_t end = end_.next_offset;
-  if (core_.replicated || core_.closed.load() || replaced_ || end == synced_end_ ||
-      core_.storage->has_running_writer())
+  if (core_.replicated || replaced_ || end == synced_end_ || core_.storage->has_running_writer())
     return {};
   const auto synced = sync_tail(*core_.storage, core_.options, generation_);
   // No append waits on a file system that takes no writes, and what it holds must stay readable.

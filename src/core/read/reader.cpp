@@ -75,12 +75,17 @@ Reader::Impl::Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptio
       options_(options),
       cursor_(core_->options.codecs, core_->options.cipher.get()),
       ignores_close_(ignores_close),
-      is_from_closed_log_(!ignores_close && core_->closed.load()) {
+      is_from_closed_log_(!ignores_close && core_->closed.load()),
+      caught_up_at_(from.value) {
   cursor_.move_to(from.value);
   cursor_.frame().truncations = &core_->truncations.count();
   if (!core_->here()) return;
   cursor_.frame().truncations_seen = core_->truncations.completed();
   if (core_->refresher) reading_.emplace(core_->truncations, truncations_seen());
+  // Opening does not learn which unsynced records are acknowledged, and closing ends all learning.
+  if (core_->refresher && !core_->replicated &&
+      core_->marks.acknowledged() < core_->marks.end.load())
+    (void)core_->refresher->refresh();
   if (!options.newest_first) return;
   backward_ = std::make_unique<detail::BackwardScan>();
   if (options.until) backward_->until = options.until->value;
@@ -111,6 +116,14 @@ bool Reader::Impl::is_over() const noexcept {
           detail::is_over(*core_, options_.visible));
 }
 
+// The reader has caught up. Returns whether that ends a scan, which closing the Log does not turn
+// into a failure: the reader has just returned the writer's last records, or has outlived its Log.
+bool Reader::Impl::note_end_of_scan() noexcept {
+  const bool has_moved = std::exchange(caught_up_at_, next()) != next();
+  if (core_->outlived.load() && !std::exchange(has_finished_outlived_, true)) return true;
+  return has_moved && !core_->refresher;
+}
+
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
   const bool over = is_over();
@@ -132,9 +145,7 @@ Result<bool> Reader::Impl::see() {
     return error_at_end(refreshed.error());
   if (at_until()) return false;
   if (next() > core_->marks.end.load(std::memory_order_acquire)) return out_of_range();
-  // A scan that outlives its Log ends like any other. A caller that asks again expects new records.
-  if (!over || (core_->outlived.load() && !std::exchange(has_finished_outlived_, true)))
-    return false;
+  if (note_end_of_scan() || !over) return false;
   return core_->failure.happened() ? core_->failure.answer() : Error(Errc::closed);
 }
 

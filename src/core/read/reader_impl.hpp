@@ -132,6 +132,7 @@ struct Reader::Impl {
   bool update_list();
   Result<bool> see();
   bool is_over() const noexcept;
+  bool note_end_of_scan() noexcept;
   Error error_at_end(const Error& error);
   Result<void> enter_segment();
   Result<void> open_segment();
@@ -152,6 +153,7 @@ struct Reader::Impl {
 
   const bool ignores_close_;  // see detail::reader_ignoring_close
   const bool is_from_closed_log_;
+  std::uint64_t caught_up_at_;
   bool has_finished_outlived_ = false;  // it has caught up since its Log was destroyed
   std::uint64_t scanned_bytes_ = 0;     // of the segments that it has read through
   std::uint64_t version_ = no_version;
