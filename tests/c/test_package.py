@@ -17,7 +17,7 @@ from datetime import timedelta
 from types import MappingProxyType
 
 import varve
-from python_support import ROOT, Case, guide_program, values
+from python_support import ROOT, Case, begun, guide_program, values
 from varve import Code, _native
 
 MODULES = os.environ["VARVE_TEST_MODULES"].split()
@@ -74,9 +74,11 @@ class Package(Case):
 
         with ThreadPoolExecutor(3) as pool, log:
             with log.read(follow=True) as reader:
-                idle = pool.submit(list, reader)
+                idle = pool.submit(list, begun(reader))
             self.assertEqual(idle.result(), [])
-            follower, writer = pool.submit(list, log.read(follow=True)), pool.submit(write)
+            with self.fails(Code.CLOSED):
+                list(reader)
+            follower, writer = pool.submit(list, begun(log.read(follow=True))), pool.submit(write)
             log.read().poll(None)
         writer.result()
         self.assertEqual([record.offset for record in follower.result()], offsets)
