@@ -348,7 +348,8 @@ class ArchiveRestore(OnLog):
     not_applicable = {
         **NOT_BACK, **NOT_NIGHTLY, **NO_DELETION, **NO_KEY,
         **because("it prints no plan", "plan_counts_records_if_it_says_records"),
-        **because("it takes no time", "time_means_its_offset", "time_has_the_refusals_of_its_offset")}
+        **because("it takes no time", "time_means_its_offset",
+                  "time_has_the_refusals_of_its_offset")}
     copies = True
     takes_time = False
     reading_flags = []
