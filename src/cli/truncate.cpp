@@ -72,6 +72,13 @@ Result<OffsetRange> plan_truncation(const Log& log, const Place& from, TimeKind 
   if (!log.recovery().lost.empty())  // of a read-only log: a writer was refused
     return Error(Errc::corrupt, to_text(log.recovery().lost.front()));
   const Result<Offset> begin = offset_to_change(log, from, by, Change::go_back);
+  // If a checkpoint has replaced the records there, that is the reason to give.
+  if (!begin && begin.error() == Errc::offset_out_of_range && log.start_offset() > Offset{}) {
+    const Offset end =
+        offset_of(log, from, Counting::exact, Visible::committed, by).value_or(offset_max);
+    if (const auto stays = check_checkpoint_stays(log, end); !stays)
+      return Error(Errc::invalid_argument, stays.error().context() + "; " + data_in_words(log, by));
+  }
   if (!begin) return begin.error();
   Result<void> allowed = check_checkpoint_stays(log, *begin);
   if (allowed) allowed = detail::check_truncate_suffix(log, *begin);

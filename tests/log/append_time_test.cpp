@@ -2,6 +2,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -62,8 +63,10 @@ TEST_CASE("append time: it is within its precision, however slowly a frame fills
   for (std::int64_t i = 0; i < 300; ++i) {
     rig.clock->set(i * step_ms);
     const Record record{.value = bytes("v"), .timestamp = at(i)};
-    REQUIRE(in_batches ? rig.log.append({&record, 1}, os_ack).has_value()
-                       : rig.log.append(record, os_ack).has_value());
+    if (in_batches)
+      REQUIRE(rig.log.append(std::span(&record, 1), os_ack));
+    else
+      REQUIRE(rig.log.append(record, os_ack));
   }
   for (const RecordView& record : rig.log.reader({0})) {
     const Timestamp appended = at(static_cast<std::int64_t>(record.offset.value) * step_ms);
