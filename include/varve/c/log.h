@@ -125,7 +125,8 @@ uint64_t varve_durable_offset(const varve_log* log);
  * of the log if there is none. Errors: those of varve_reader_next. */
 int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset);
 
-/* The same by varve_record_view.append_time_ms, which the application cannot set. */
+/* The same by varve_record_view.append_time_ms, which the application cannot set.
+ * Errors: those of varve_reader_next. */
 int varve_find_append_time(const varve_log* log, int64_t append_time_ms, uint64_t* offset);
 
 /* Durably removes the records below `new_start`. Pins do not prevent it.
