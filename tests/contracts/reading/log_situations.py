@@ -1,6 +1,6 @@
 """Further rows of the reading contract, which only a plain log has."""
 
-from situations import ALL, ERROR, RECORDS, check_damage, fill, value, values
+from situations import ALL, ERROR, RECORDS, check_damage, damaged_offsets, fill, value, values
 
 
 def check_damaged_end(case, adapter, kill):
@@ -11,7 +11,7 @@ def check_damaged_end(case, adapter, kill):
     read = adapter.read(ALL)
     if kill and adapter.in_writer:  # the log does not open
         case.assertEqual((read.values, read.stop), ([], ERROR))
-        case.assertRegex(read.text, r"offset.* 2\d\d\b")
+        case.assertIn(RECORDS - 1, damaged_offsets(case, read))
     else:
         check_damage(case, adapter, read, RECORDS - 1)
 
