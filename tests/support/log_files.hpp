@@ -235,7 +235,7 @@ struct ReadBack {
 inline ReadBack read_back(const Log& log, const std::vector<OwnedRecord>* known = nullptr) {
   ReadBack read;
   read.begin = log.start_offset().value;
-  Reader reader = detail::reader_ignoring_close(log, {read.begin}, {});
+  Reader reader = detail::reader_ignoring_close(log, {read.begin}, {.visible = Visible::committed});
   std::uint64_t expected = read.begin;
   bool told = false;
   for (;;) {
