@@ -43,12 +43,11 @@ template <class Make>
 void set_made(const Make& make) {
   try {
     const Ref exception = make();
-    trapped(PyErr_SetObject, reinterpret_cast<PyObject*>(Py_TYPE(exception.get())),
-            exception.get());
+    PyErr_SetObject(reinterpret_cast<PyObject*>(Py_TYPE(exception.get())), exception.get());
   } catch (const Raised&) {
     return;  // that exception takes its place
   } catch (const std::bad_alloc&) {
-    trapped(PyErr_NoMemory);
+    PyErr_NoMemory();
   }
 }
 

@@ -3,7 +3,6 @@
 import enum
 
 from . import _native
-from ._wording import in_python_terms
 
 
 class Code(enum.IntEnum):
@@ -27,7 +26,7 @@ class Code(enum.IntEnum):
 
 
 class Error(Exception):
-    """`code` is a Code. Errors of the operating system are raised as OSError instead.
+    """Compare `code` with a Code. Errors of the operating system are raised as OSError instead.
 
     Each call lists its errors, apart from those that any can raise: TypeError or ValueError for a
     malformed argument, MemoryError, OSError with ENOMEM, and Code.INTERNAL. After the last three
@@ -47,7 +46,7 @@ class Error(Exception):
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(code, message)
-        self.code = Code(code)
+        self.code = code
 
     def __str__(self) -> str:
         return str(self.args[1])
@@ -56,7 +55,7 @@ class Error(Exception):
 def _make_error(status: int, message: bytes, damaged: range | None = None,
                 available: range | None = None, actual_end: int | None = None) -> Error | OSError:
     """`status` is a Code, or a negated errno."""
-    text = in_python_terms(message.decode(errors="replace"))
+    text = message.decode(errors="replace")
     if status < 0:
         return OSError(-status, text)
     error = Error(status, text)

@@ -5,10 +5,9 @@ import sysconfig
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
 import varve
-from python_support import Case, begun, values
+from python_support import Case, values
 
 THREADS = 4
 
@@ -61,8 +60,7 @@ class Threads(Case):
             reader.close()
             return []
 
-        loops = [partial(list, begun(reader)) for _ in range(THREADS)]
-        self.assert_whole(sum(together(steer, *loops), []))
+        self.assert_whole(sum(together(steer, *[lambda: list(reader)] * THREADS), []))
         self.assertEqual(log.open_reader("worker").offset, 0)
 
     def test_all_threads_get_the_same_list_of_a_record_s_headers(self):
@@ -99,11 +97,7 @@ class Threads(Case):
         reader, closer = self.keyed_log(5000).read(), Closer()
         closer.cycle = closer
         del closer
-        records = []
-        try:
-            records.extend(reader)
-        except varve.Error as error:
-            self.assertEqual(error.code, varve.Code.CLOSED)
+        records = list(reader)
         self.assertEqual(len(records), reader.offset)
         self.assert_whole(records)
 

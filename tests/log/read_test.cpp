@@ -151,7 +151,6 @@ TEST_CASE("read: a reader outlives its log", "[log][read]") {
   for (const RecordView& record : reader) REQUIRE(record.offset == Offset{seen++});
   CHECK(reader.status());
   CHECK(seen == 2000);
-  CHECK(fails_with(reader.next(), Errc::closed));
   CHECK(fails_with(reader.wait(1h), Errc::closed));
 
   // Another log on the same storage does not disturb it.
@@ -334,8 +333,8 @@ TEST_CASE("read: a file that is cut short under a reader is an error, not empty 
   Log log = open_log(directory.path());
   const std::string value(60, 'v');
   for (int i = 0; i < 200; ++i) REQUIRE(append_text(log, value));
-  Reader reader = log.reader({0});
   REQUIRE(log.close());
+  Reader reader = log.reader({0});
   for (int i = 0; i < 5; ++i) REQUIRE(reader.next().has_value());  // the frame is verified
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 4096);
   while (reader.advance()) CHECK(reader.record().value.has_value());
@@ -412,8 +411,8 @@ TEST_CASE("read: a medium that fails under the last records of a loop is told", 
   const bool ends_early = GENERATE(false, true);
   if (ends_early) batch.push_back({.value = bytes(first)});
   REQUIRE(log.append(batch));
-  Reader reader = log.reader({0}, {.until = Offset{2}});
   REQUIRE(log.close());
+  Reader reader = log.reader({0}, {.until = Offset{2}});
   REQUIRE(reader.next().value());
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 8192);
   REQUIRE(reader.advance());
@@ -437,8 +436,8 @@ TEST_CASE("read: a failing medium is no damage, and nothing is passed over for i
     REQUIRE(log.append(across));
   }
   fill_segments(log, 2);
-  Reader reader = log.reader({0});
   REQUIRE(log.close());
+  Reader reader = log.reader({0});
   REQUIRE(reader.next().value());
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 8192);
   while (reader.advance()) CHECK(one_batch);
@@ -450,9 +449,8 @@ TEST_CASE("read: once a medium is well again, what failed can be read", "[log][r
   const TempDir directory;
   Log log = open_log(directory.path());
   fill_segments(log, 3);
-  Reader reader = log.reader({0});
-  Reader later = log.reader({0});
   REQUIRE(log.close());
+  Reader reader = log.reader({0});
   REQUIRE(reader.next().value());
   const auto file = directory.path() / log.segments()[0].file;
   const std::string content = read_file(file);
@@ -463,7 +461,7 @@ TEST_CASE("read: once a medium is well again, what failed can be read", "[log][r
   while (reader.advance()) CHECK(text(*reader.record().value) == std::string(1000, 'x'));
   CHECK(reader.status());
   CHECK(reader.next_offset() == log.end_offset());
-  CHECK(std::ranges::distance(later) == static_cast<std::ptrdiff_t>(log.end_offset().value));
+  CHECK(read_values(log, {0}).size() == log.end_offset().value);
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <memory>
 
 #include "support/workload.hpp"
 #include "varve/options.hpp"
@@ -36,12 +35,6 @@ inline Options small_log() {
   Options options;
   options.segment_bytes = small_segment;
   options.background = Background::manual;
-  return options;
-}
-
-// For a test that depends on which appends share a frame: a pause would end it.
-inline Options with_still_clock(Options options = small_log()) {
-  options.environment = std::make_shared<SettableEnvironment>();
   return options;
 }
 

@@ -99,8 +99,6 @@ class Cleaner final : public Feature {
 };
 
 // Returns what compaction would do to a read-only log. Retries if the writer replaces segments.
-// With `with_active`, the active segment counts as sealed.
-Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress,
-                                            bool with_active = false);
+Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress);
 
 }  // namespace varve::inline v0::detail

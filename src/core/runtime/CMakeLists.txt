@@ -3,7 +3,6 @@ target_sources(
   varve PRIVATE
   background_thread.cpp
   batch.cpp
-  bytes.cpp
   certificates.cpp
   checksum.cpp
   checksum_avx2.cpp

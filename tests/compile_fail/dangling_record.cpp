@@ -1,4 +1,4 @@
-// A Record borrows its value, so it does not take that of a temporary.
+// A Record borrows its value.
 #include "varve/log.hpp"
 
 varve::Result<varve::Offset> store(varve::Log& log, std::size_t number) {
@@ -6,6 +6,8 @@ varve::Result<varve::Offset> store(varve::Log& log, std::size_t number) {
   const varve::Record record{.value = varve::bytes(std::to_string(number))};
   return log.append(record);
 #else
-  return log.append({.value = varve::bytes(std::to_string(number))});
+  const std::string value = std::to_string(number);
+  const varve::Record record{.value = varve::bytes(value)};
+  return log.append(record);
 #endif
 }
