@@ -40,7 +40,7 @@ def compile_implementation(compiler, folder):
                   "-ffunction-sections", "-fdata-sections", "-DVARVE_NAMESPACE=v0", "-c", source,
                   cwd=folder)
     output_of(compiler, "-Wl,--gc-sections", "main.o", "varve.o", "-o", "first", cwd=folder)
-    check_no_feature(folder / "varve.o", folder / "first")
+    check_no_feature(folder / "varve.o", folder / "first", optimized=True)
 
 
 def link(program, build, folder):

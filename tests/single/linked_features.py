@@ -7,18 +7,18 @@ FEATURES = set("Cleaner Compactor KeyMap KeyGuard KeyScan JournalMember JournalS
                "AsyncAppends CompletionQueue Replica ReplicaWriter".split())
 
 
-def features_in(file):
+def features_in(file, optimized):
     """The features that have a member in that object file or program."""
     names = subprocess.check_output(["nm", "--demangle", file], text=True)
     # An optimizer merges equal instances of a template, and any one of them gives the name.
-    replaced = 1
+    replaced = optimized
     while replaced:
         names, replaced = re.subn(r"<[^<>\n]*>", "", names)
-    return FEATURES & set(re.findall(r"detail::(\w+)::", names))
+    return {name for name in FEATURES if f"detail::{name}::" in names}
 
 
-def check_no_feature(implementation, program):
-    if missing := FEATURES - features_in(implementation):
+def check_no_feature(implementation, program, optimized=False):
+    if missing := FEATURES - features_in(implementation, optimized):
         raise AssertionError(f"{sorted(missing)} do not exist")
-    if linked := features_in(program):
+    if linked := features_in(program, optimized):
         raise AssertionError(f"{sorted(linked)} are linked")
