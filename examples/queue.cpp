@@ -13,19 +13,22 @@ using namespace std::chrono_literals;
 
 namespace {
 
+constexpr auto forever = std::chrono::milliseconds::max();
+
 void produce(const char* path) {
   auto log = varve::Log::open(path, {.log_bytes_max = 1 << 20, .delete_consumed = true}).value();
   for (std::string job; std::getline(std::cin, job);) {
-    const auto offset = log.append({.value = varve::bytes(job)}, {.room_timeout = 1h}).value();
+    const auto offset = log.append({.value = varve::bytes(job)}, {.room_timeout = forever}).value();
     std::cout << "stored " << offset << std::endl;
   }
 }
 
 void work(const char* path) {
   auto log =
-      varve::Log::open(path, {.access = varve::Access::read_only, .open_timeout = 1h}).value();
+      varve::Log::open(path, {.access = varve::Access::read_only, .open_timeout = forever}).value();
   varve::Reader worker = log.open_reader("worker").value();
-  while (worker.wait(1h).value()) {
+  for (;;) {
+    if (!worker.wait(1h).value()) continue;  // no job yet
     for (const varve::RecordView& job : worker)
       std::cout << job.offset << ' ' << varve::text(job.value.value()) << std::endl;
     worker.commit().value();  // also reports an error that has ended the loop

@@ -7,7 +7,6 @@
 #include <iostream>
 #include <map>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include <varve/varve.hpp>
@@ -57,14 +56,6 @@ struct Copy {
   }
 };
 
-bool caught_up(const varve::Subscription& subscription, varve::Offset end) {
-  while (subscription.next_offset() < end) {
-    if (!subscription.active()) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
-  return true;
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -99,11 +90,9 @@ int main(int argc, char** argv) {
   }
   if (auto synced = orders->sync(); !synced) return fail(synced.error());
   const varve::Offset end = orders->end_offset();
-  for (const auto* one : {&analytics, &alerting, &backup, &metrics}) {
-    if (caught_up(**one, end)) continue;
-    const auto status = (*one)->status();
-    return status ? 1 : fail(status.error());
-  }
+  for (const auto* one : {&analytics, &alerting, &backup, &metrics})
+    if (auto done = (*one)->catch_up(end, std::chrono::minutes(1)); !done)
+      return fail(done.error());
   for (const auto& [customer, total] : turnover.by_customer)
     std::cout << customer << ": " << total << '\n';
   std::cout << alert.raised << " alerts, " << seen << " orders seen, the copy ends at "

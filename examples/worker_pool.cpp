@@ -15,6 +15,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
+constexpr auto forever = std::chrono::milliseconds::max();
+
 void handle(const varve::OwnedRecord& job) {
   std::cout << std::to_string(job.offset.value) + ' ' + job.value.value_or("") + '\n' << std::flush;
 }
@@ -33,9 +35,9 @@ varve::Error work(varve::SharedReader& jobs) {
 
 int main(int argc, char** argv) try {
   auto log = varve::Log::open(argc > 1 ? argv[1] : "jobs",
-                              {.access = varve::Access::read_only, .open_timeout = 1h})
+                              {.access = varve::Access::read_only, .open_timeout = forever})
                  .value();
-  varve::SharedReader jobs(log.open_reader("pool").value());
+  varve::SharedReader jobs(log.open_reader("worker").value());
   std::vector<std::jthread> workers(8);
   for (std::jthread& worker : workers)
     worker = std::jthread([&] {

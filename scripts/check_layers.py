@@ -82,7 +82,7 @@ CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",
                       f"{DETAIL}/base/varint.hpp", f"{DETAIL}/base/value_or_error.hpp",
-                      f"{DETAIL}/base/ceil_timestamp.hpp", f"{DETAIL}/store/record_cursor.hpp"}
+                      f"{DETAIL}/base/floor_timestamp.hpp", f"{DETAIL}/store/record_cursor.hpp"}
 
 # The only third-party headers that installed headers include.
 ASIO_HEADER = f"{PUBLIC}/asio.hpp"

@@ -15,7 +15,7 @@ module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev lib
 test_packages=(btrfs-progs e2fsprogs xfsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-dev python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard python3-jwt python3-cryptography
-  python3-grpcio python3-protobuf groff-base zsh doxygen
+  python3-grpcio python3-protobuf groff-base zsh doxygen nodejs
   libabsl-dev libgoogle-glog-dev strace systemd make meson)
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3

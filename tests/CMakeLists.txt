@@ -106,6 +106,10 @@ if(VARVE_PLATFORM STREQUAL "linux" AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize"
   add_subdirectory(hosts)
 endif()
 
+if(NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize" AND (NOT VARVE_TEST_FOLDERS OR "contracts" IN_LIST VARVE_TEST_FOLDERS))
+  add_subdirectory(contracts)
+endif()
+
 find_package(Catch2 REQUIRED)
 include(Catch)
 

@@ -217,7 +217,7 @@ auto async_wait(const Log& log, Offset offset, Visible visible, Token&& token) {
 }
 template <class Token>
 auto async_wait(const Log& log, Offset offset, Token&& token) {
-  return varve::async_wait(log, offset, Visible::committed, std::forward<Token>(token));
+  return varve::async_wait(log, offset, Visible::acknowledged, std::forward<Token>(token));
 }
 
 // The same for Log::watch_room.

@@ -43,6 +43,12 @@ struct OwnedRecord {
 // Copies `record`. May throw std::bad_alloc.
 VARVE_EXPORT OwnedRecord to_owned(const RecordView& record);
 
+namespace detail {
+template <class T>
+concept WholeRecord =
+    std::convertible_to<T, Record> || std::same_as<T, RecordView> || std::same_as<T, OwnedRecord>;
+}  // namespace detail
+
 // Builds an atomic batch for Log::append. Every add() copies its arguments, so they may be
 // temporaries:
 //
@@ -63,32 +69,27 @@ class VARVE_EXPORT Batch {
   ~Batch();
 
   // Adds a record without a key, one with a key, or a tombstone for a key.
-  Batch& add(std::string_view value) VARVE_LIFETIMEBOUND {
-    return add(Record{.value = bytes(value)});
+  Batch& add(AnyBytes value) VARVE_LIFETIMEBOUND { return add_copy(Record{.value = value}); }
+  Batch& add(AnyBytes key, AnyBytes value) VARVE_LIFETIMEBOUND {
+    return add_copy(Record{.key = key, .value = value});
   }
-  Batch& add(std::string_view key, std::string_view value) VARVE_LIFETIMEBOUND {
-    return add(Record{.key = bytes(key), .value = bytes(value)});
-  }
-  Batch& add_tombstone(std::string_view key) VARVE_LIFETIMEBOUND {
-    return add(Record{.key = bytes(key)});
-  }
+  Batch& add_tombstone(AnyBytes key) VARVE_LIFETIMEBOUND { return add_copy(Record{.key = key}); }
 
   // Adds a copy of `record` and of everything that it points to.
-  Batch& add(const Record& record) VARVE_LIFETIMEBOUND;
-  void push_back(const Record& record) { add(record); }
+  Batch& add(const AnyRecord& record) VARVE_LIFETIMEBOUND { return add_copy(record.view()); }
+  void push_back(const AnyRecord& record) { add(record); }
 
-  // Adds the key, value, headers and timestamp of a record that was read. This is a template so
-  // that add({.value = ...}) means a Record.
-  template <class Stored>
-  requires std::same_as<Stored, RecordView> || std::same_as<Stored, OwnedRecord> Batch& add(
-      const Stored& record) {
-    return add_stored(record);
+  // The same for a Record, or for the key, value, headers and timestamp of a record that was read.
+  // This is a template so that add({.value = ...}) has one meaning.
+  template <detail::WholeRecord Whole>
+  Batch& add(const Whole& record) VARVE_LIFETIMEBOUND {
+    return add_copy(record);
   }
 
   // Add a header to, or set the timestamp of, the record that was added last. On an empty batch
   // they throw varve::Exception with Errc::invalid_argument.
-  Batch& header(std::string_view name, std::optional<std::string_view> value) VARVE_LIFETIMEBOUND;
-  Batch& timestamp(Timestamp time) VARVE_LIFETIMEBOUND;
+  Batch& header(AnyBytes name, std::optional<AnyBytes> value) VARVE_LIFETIMEBOUND;
+  Batch& timestamp(AnyTime time) VARVE_LIFETIMEBOUND;
 
   void clear() noexcept;
 
@@ -105,8 +106,9 @@ class VARVE_EXPORT Batch {
  private:
   struct Storage;
 
-  Batch& add_stored(const RecordView& record);
-  Batch& add_stored(const OwnedRecord& record);
+  Batch& add_copy(const Record& record);
+  Batch& add_copy(const RecordView& record);
+  Batch& add_copy(const OwnedRecord& record);
   Record& last();
 
   std::vector<Record> records_;

@@ -39,7 +39,7 @@ class CheckpointWriter {
 
   // Appends `data` to the state. After an error (Errc::no_space, Errc::closed, or the system's)
   // later calls and Log::checkpoint return it too, so it is enough to check the latter.
-  virtual Result<void> write(Bytes data) = 0;
+  virtual Result<void> write(AnyBytes data) = 0;
 
  protected:
   CheckpointWriter() = default;

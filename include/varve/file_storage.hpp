@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "varve/export.hpp"
 #include "varve/storage.hpp"
@@ -32,5 +33,15 @@ VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
 // Errc::invalid_argument for a mode that is not allowed.
 VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
     const std::filesystem::path& directory, bool create, std::optional<std::uint32_t> file_mode);
+
+// The same with `create`, for a log that another user may run. If root makes the directory, it gets
+// the owner and group of its parent, and so do its files.
+VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_restore_target(
+    const std::filesystem::path& directory, std::optional<std::uint32_t> file_mode = {});
+
+// Says why the guarantees do not hold on the file system of `directory`, such as "ext4 without a
+// journal can lose synced files when the power fails". Empty if no reason is known, also if the
+// directory cannot be opened. See docs/fault-model.md. Any thread; it may wait for the disk.
+VARVE_EXPORT std::string file_system_risk(const std::filesystem::path& directory);
 
 }  // namespace varve::inline v0

@@ -16,7 +16,7 @@
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/checkpoint.hpp"
-#include "varve/detail/base/ceil_timestamp.hpp"
+#include "varve/detail/base/floor_timestamp.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
 #include "varve/named_reader.hpp"
@@ -37,8 +37,6 @@ namespace varve::inline v0 {
 
 namespace detail {
 struct LogAccess;
-template <class T>
-concept TextLike = std::convertible_to<const T&, std::string_view> && !std::is_null_pointer_v<T>;
 }  // namespace detail
 
 // The log. All members may be called from any thread, also while another one calls close(): they
@@ -49,9 +47,9 @@ concept TextLike = std::convertible_to<const T&, std::string_view> && !std::is_n
 // their handlers. On a replica they wait for the replicator, or return EDEADLK on its own thread;
 // the offsets, segments(), find() and reader() of a replica do not wait.
 //
-// After fork() a Log belongs to the parent: in the child, appends answer Errc::closed, and
-// destroying it does nothing to the log. Call nothing else there: another thread may have held a
-// lock when the process was copied.
+// After fork() a Log belongs to the parent: in the child, every call that can fail returns
+// Errc::closed, except that closing and destroying it do nothing. The offsets stay as they were, and
+// epoch(), segments() and metrics() are empty.
 //
 // start_offset() <= durable_offset() <= end_offset() always holds. Records in [start_offset(),
 // end_offset()) can be read; those below durable_offset() survive a loss of power. When a write or
@@ -80,8 +78,8 @@ class VARVE_EXPORT Log {
   ~Log();  // closes; an error in that is lost, so call close() to see it
 
   // Makes everything durable and marks the log as closed properly, so that the next open is instant
-  // (unless a full disk has no room for the mark). Appends after it answer Errc::closed. Calling it
-  // again only answers the same.
+  // (unless a full disk has no room for the mark). Appends and reads after it answer Errc::closed.
+  // Calling it again only answers the same.
   Result<void> close();
 
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.
@@ -97,23 +95,21 @@ class VARVE_EXPORT Log {
   // Errc::closed, Errc::read_only. Errc::corrupt: a file that is not the log's has the name of its
   // next segment. Errc::offset_out_of_range: there are no more offsets. May throw std::bad_alloc:
   // then the record may or may not be in the log. Errc::conflict, Errc::full: see AppendOptions.
-  Result<Offset> append(const Record& record, AppendOptions options = {});
+  Result<Offset> append(const AnyRecord& record, AppendOptions options = {}) {
+    return append_record(record.view(), options);
+  }
+  template <std::convertible_to<const Record&> Named>  // saves the conversion
+  Result<Offset> append(const Named& record, AppendOptions options = {}) {
+    return append_record(record, options);
+  }
 
-  // The same for a record with only a value, as text or bytes, or with a key and a value as text:
-  // `log.append("paid")`. Text is whatever converts to std::string_view, except nullptr.
-  template <detail::TextLike Text>
-  Result<Offset> append(const Text& value, AppendOptions options = {}) {
-    return append(Record{.value = bytes(std::string_view(value))}, options);
+  // The same for a record with only a value, or with a key and a value: `log.append("paid")`.
+  // `append("key", {})` does not compile, because `{}` could be the value or the options.
+  Result<Offset> append(AnyBytes value, AppendOptions options = {}) {
+    return append_record({.value = value}, options);
   }
-  template <std::convertible_to<Bytes> Binary>
-  Result<Offset> append(const Binary& value, AppendOptions options = {}) {
-    return append(Record{.value = Bytes(value)}, options);
-  }
-  template <detail::TextLike Key, detail::TextLike Text>
-  Result<Offset> append(const Key& key, const Text& value, AppendOptions options = {}) {
-    return append(
-        Record{.key = bytes(std::string_view(key)), .value = bytes(std::string_view(value))},
-        options);
+  Result<Offset> append(AnyBytes key, AnyBytes value, AppendOptions options = {}) {
+    return append_record({.key = key, .value = value}, options);
   }
 
   // Appends the records as one atomic batch: all of them or none, even across a crash. An empty
@@ -137,12 +133,15 @@ class VARVE_EXPORT Log {
   // Options::async_bytes_max would be in flight; see AppendOptions::room_timeout and watch_room()),
   // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only, or
   // the system's if no thread starts.
-  Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
+  Result<void> append_async(const AnyRecord& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
                             SubmitHandler done);
-  template <detail::TextLike Text>
-  Result<void> append_async(const Text& value, AppendOptions options, SubmitHandler done) {
-    return append_async(Record{.value = bytes(std::string_view(value))}, options, std::move(done));
+  Result<void> append_async(AnyBytes value, AppendOptions options, SubmitHandler done) {
+    return append_async(AnyRecord{.value = value}, options, std::move(done));
+  }
+  Result<void> append_async(AnyBytes key, AnyBytes value, AppendOptions options,
+                            SubmitHandler done) {
+    return append_async(AnyRecord{.key = key, .value = value}, options, std::move(done));
   }
 
   // Appends already encoded batches if the log ends at `expected_end`, without waiting for a flush.
@@ -193,7 +192,7 @@ class VARVE_EXPORT Log {
   // watched log changes, except that it polls read-only logs. Errors, after which `ready` is not
   // called: Errc::closed, Errc::invalid_argument (it is empty), or the system's if no thread starts.
   Result<Watch> watch(Offset offset, WatchHandler ready,
-                      Visible visible = Visible::committed) const;
+                      Visible visible = Visible::acknowledged) const;
 
   // Like watch(), for a retry after Errc::full, Errc::no_space or EAGAIN: calls `ready` when the
   // log, its disk and the queue of append_async() have room. A replica cannot see the other disks,
@@ -215,7 +214,8 @@ class VARVE_EXPORT Log {
 
   // Returns a copy of the record at exactly `offset`. Use a Reader for consecutive records. Errors:
   // Errc::offset_out_of_range if the offset is outside [start_offset(), high_watermark()) or has no
-  // record, for example after compaction; otherwise those of Reader::next().
+  // record, for example after compaction; Errc::timed_out if its append still waits for its sync
+  // after 3 s; otherwise those of Reader::next().
   Result<OwnedRecord> read(Offset offset) const;
 
   // Calls `handler` with every record from `from` on, existing and future ones: see
@@ -244,9 +244,17 @@ class VARVE_EXPORT Log {
   // are those of Reader::next(). A record that got its timestamp from a clock that was ahead matches
   // a time up to the present only if the next record with a plausible timestamp does.
   Result<Offset> find(Timestamp time) const;
-  template <class Duration>  // of the system's clock, say
+  template <class Duration>  // fractions of a millisecond are cut off, as when a time is stored
   Result<Offset> find(std::chrono::sys_time<Duration> time) const {
-    return find(detail::ceil_timestamp(time));
+    return find(detail::floor_timestamp(time));
+  }
+
+  // The same by RecordView::append_time, which the application cannot set. It is a binary search,
+  // and fails for damage only if that hides the result.
+  Result<Offset> find_append_time(Timestamp time) const;
+  template <class Duration>
+  Result<Offset> find_append_time(std::chrono::sys_time<Duration> time) const {
+    return find_append_time(detail::floor_timestamp(time));
   }
 
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
@@ -288,7 +296,7 @@ class VARVE_EXPORT Log {
   // or an I/O error, reopen the log to see the outcome.
   Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
                                     const CheckpointOptions& options = {});
-  Result<CheckpointInfo> checkpoint(Offset offset, Bytes state,
+  Result<CheckpointInfo> checkpoint(Offset offset, AnyBytes state,
                                     const CheckpointOptions& options = {});
 
   // Opens the checkpoint, or returns nullopt if the log has none. Works on a read-only log too. A
@@ -391,8 +399,8 @@ class VARVE_EXPORT Log {
   Offset end_offset() const noexcept;
   Offset durable_offset() const noexcept;
 
-  // Readers see the records below it by default, so who wants only new ones begins there. Without
-  // replication, the same as end_offset().
+  // Readers see the records below it once their appends are acknowledged, so a reader of new records
+  // begins there. Without replication, the same as end_offset().
   Offset high_watermark() const noexcept;
 
   // The epoch that new records get.
@@ -429,6 +437,8 @@ class VARVE_EXPORT Log {
   friend struct detail::LogAccess;
   struct Impl;
   explicit Log(std::unique_ptr<Impl> impl) noexcept;
+
+  Result<Offset> append_record(const Record& record, AppendOptions options);
 
   std::unique_ptr<Impl> impl_;
 };

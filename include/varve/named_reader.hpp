@@ -1,7 +1,8 @@
 // Named readers: Readers whose positions the log stores, which makes it a durable queue.
 //
 //   Reader worker = log.open_reader("worker").value();
-//   while (worker.wait(1s).value()) {
+//   for (;;) {
+//     if (!worker.wait(1s).value()) continue;  // no job yet
 //     for (const RecordView& job : worker) handle(job);
 //     worker.commit().value();
 //   }
@@ -10,7 +11,7 @@
 // every record is delivered at least once. A position holds back retention, checkpoints, the
 // removal of tombstones and Options::delete_consumed. If records were deleted all the same, by
 // Log::truncate_prefix or after the position expired, the first read fails with
-// Errc::offset_out_of_range.
+// Errc::offset_out_of_range. It stays before deleted or damaged records until Reader::seek.
 //
 // A name is in use until its Reader is destroyed or its process ends. Meanwhile Log::open_reader
 // and Log::remove_reader return Errc::locked for it. When a named Reader finds no more records, it

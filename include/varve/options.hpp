@@ -204,6 +204,7 @@ struct Options {
   // How many of the most recently appended bytes may stay in the system's page cache. Older sealed
   // segments are dropped from it once they are durable, unless a reader has them mapped, so that
   // heavy appending does not evict what the host needs. Reading them later goes to the disk.
+  // So are the older ones that a Reader passes after it has scanned this many bytes.
   // Reads also leave no more than this mapped; unless memory is locked, random reads may exceed it
   // while they go on. nullopt: the system decides.
   std::optional<std::uint64_t> page_cache_bytes = std::uint64_t{1} << 30;
@@ -267,6 +268,10 @@ struct Options {
   // has another secret for one of Log::key_names(). So does storing any of them without a cipher,
   // once the log was opened for writing with one that encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};
+
+  // For a tool that maintains the logs of other programs: an existing log stays in plain text, or
+  // encrypted, whatever Cipher::encrypts_new_data says.
+  bool keep_encryption = false;
 
   // Shares its syncs with the journal's other logs; see journal.hpp. Null: the log syncs its own
   // files. A log that needs a journal after a crash looks here first, and then at the journal's
@@ -360,18 +365,19 @@ enum class Visible : std::uint8_t {
   durable,    // the same up to durable_offset(): nothing that a loss of power could take back
   // Up to end_offset(): of a replicated log also what the replicas may yet decide against.
   appended,
-  // Like `committed`, but it stops before a record whose append still waits for its sync, or has
+  // The default. Like `committed`, but it stops before a record whose append still waits for its sync, or has
   // failed in it. A record with Ack::os is visible at once, if no earlier one waits.
   acknowledged,
 };
 
 struct ReadOptions {
   std::optional<Offset> until{};  // stop before this offset
-  Visible visible = Visible::committed;
+  Visible visible = Visible::acknowledged;
 
   // Reads the records below `from` in descending order, down to and including `until`, or else to
   // the log's start. If `from` is above what is visible at the first read, it begins with the newest
-  // visible record. If records from `until` on are gone, it ends with Errc::offset_out_of_range.
+  // visible record. If records from `until` on are gone, or the log's start has passed the reader, it
+  // ends with Errc::offset_out_of_range.
   bool newest_first = false;
 };
 

@@ -21,7 +21,11 @@ namespace varve::inline v0 {
 // segment that it is in, so what it shows stays readable even when the log drops that segment. If
 // the medium fails under a record that was handed out, its bytes read as zeros, and the reader ends
 // in an error, at the latest where the records end that were verified together with it. Readers
-// take no lock that an appender waits for. One thread at a time; a Reader may outlive its Log.
+// take no lock that an appender waits for. One thread at a time.
+//
+// After Log::close it returns the records that the Log had, and then Errc::closed. It catches up once
+// more before that error if it has just returned a writer's last records, or has outlived its Log.
+// In a forked child, or if the Log was closed before the Reader was made, every read fails so.
 //
 //   for (const RecordView& record : reader) ...       // stops when caught up, or at an error
 //   if (auto status = reader.status(); !status) ...   // which of the two it was
@@ -45,13 +49,14 @@ class VARVE_EXPORT Reader {
   // The next record, or nullopt when there is none yet (or ReadOptions::until is reached). It stays
   // valid until the next call.
   //
-  // Errors: Errc::corrupt names the file, the position and the offsets that are lost. The Reader
-  // then stands after the damage, so that the next call reads on with what is left. At the end of a
-  // read-only log whose journal is missing or damaged, later calls return Errc::failed.
+  // Errors: Errc::corrupt names the file, the position and the offsets that are lost. A named Reader
+  // stays before them, and repeats the error until you seek() to the end of
+  // Error::damaged_offsets(). Any other stands after them, so that the next call reads on with what
+  // is left; if the end of a read-only log is lost, its later calls return Errc::failed.
   // Errc::offset_out_of_range: the log no longer (or never) holds next_offset(), or
   // Log::truncate_suffix removed records below it; then the error repeats until seek().
   // Errc::unsupported_format: what comes next is compressed by a codec that is not among
-  // Options::codecs; the Reader stays before it.
+  // Options::codecs; the Reader stays before it. Errc::closed: see above.
   Result<std::optional<RecordView>> next() &;
   Result<std::optional<RecordView>> next() && = delete;  // the record would go with the Reader
 
@@ -86,6 +91,10 @@ class VARVE_EXPORT Reader {
   // Fine, or the error that the last advance, next() or loop ended with.
   Result<void> status() const;
 
+  // Whether no record is left to come: ReadOptions::until is reached, or the log's start when it
+  // reads newest first. This tells the end from a timeout, or from having caught up.
+  bool at_end() const noexcept;
+
   // Goes to `offset`, which next() reads first.
   void seek(Offset offset) noexcept;
 
@@ -93,9 +102,8 @@ class VARVE_EXPORT Reader {
   Offset next_offset() const noexcept;
 
   // Waits until there is something to read (true) or the time is over (false). Returns false at
-  // once if ReadOptions::until is reached. Errors: Errc::closed or Errc::failed when all
-  // was read and no more can come, which next() does not tell; otherwise what next() would fail
-  // with, but for damage: status() has reported it, and the Reader has moved past it.
+  // once if at_end(). Errors: Errc::closed or Errc::failed when all was read and no more can come;
+  // otherwise what next() would fail with, except for damage that the Reader has moved past.
   Result<bool> wait(std::chrono::milliseconds timeout);
 
   // Like wait(), but returns at once and calls `ready` later: see watch.hpp. Call it when reading
@@ -103,7 +111,7 @@ class VARVE_EXPORT Reader {
   // truncation. The watch stays at the present next_offset(), and the Reader may be used or
   // destroyed meanwhile. `ready` gets the errors of Log::watch.
   //
-  // Errors, after which `ready` is not called: that of status() unless it is Errc::corrupt,
+  // Errors, after which `ready` is not called: that of status() unless the Reader has moved past it,
   // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty, or
   // the Reader has ReadOptions::newest_first).
   Result<Watch> watch(WatchHandler ready) const;
@@ -112,8 +120,8 @@ class VARVE_EXPORT Reader {
   // says. It needs no free disk space, and leaves the current record valid. It does not sync the
   // records: if a crash or Log::truncate_suffix removes some, the position moves back to the first.
   //
-  // Errors after which nothing is stored: that of status(), Errc::corrupt for earlier damage that no
-  // call has returned yet, and EIO if the disk failed under the last records. Others:
+  // Errors after which nothing is stored: that of status(), and EIO if the disk failed under the
+  // last records. Others:
   // Errc::invalid_argument (the Reader has no name), Errc::offset_out_of_range (the log does not hold
   // the offset), Errc::closed, Errc::failed, or the storage's, after which the old or the new
   // position is stored.
@@ -121,7 +129,7 @@ class VARVE_EXPORT Reader {
 
   // Stores `offset`, the first record that is not finished, if jobs finish later than they are
   // read. Errors: Errc::invalid_argument if it is above next_offset(); otherwise as above, but
-  // status() does not matter, and damage counts only below `offset`.
+  // status() does not matter.
   Result<void> commit(Offset offset);
 
   // How many records this named reader has skipped since it was opened, because they were deleted

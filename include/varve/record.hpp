@@ -1,6 +1,7 @@
 // Record, what is appended, and RecordView, what is read.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -9,6 +10,7 @@
 #include <string_view>
 
 #include "varve/detail/base/varint.hpp"
+#include "varve/record_fields.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0 {
@@ -16,20 +18,39 @@ namespace varve::inline v0 {
 // A named annotation that travels with a record. Names may repeat; order is kept. A value of
 // nullopt is distinct from an empty one.
 struct Header {
-  std::string_view name{};
-  std::optional<Bytes> value{};
+  NameField name{};
+  BytesField value{};
 };
 
-// A record to append. Borrows everything it points to until append returns.
+struct AnyRecord;
+
+// A record to append. Borrows everything it points to until append returns, so its fields do not
+// convert from a temporary string or vector. Put that in a Batch, or in braces within the call.
 //
 // Zero-length keys and values are legal and distinct from absent ones. A record with a key and no
 // value is a tombstone: it says that the key is gone.
 struct Record {
-  std::optional<Bytes> key{};
-  std::optional<Bytes> value{};
-  std::span<const Header> headers{};
-  std::optional<Timestamp> timestamp{};  // nullopt: the time of the append
+  BytesField key{};
+  BytesField value{};
+  SpanField<Header> headers{};
+  std::optional<AnyTime> timestamp{};  // nullopt: the time of the append
+
+  operator AnyRecord() const noexcept;
 };
+
+// The parameter of a call that stores a record: a Record, or its fields in braces. Those may be
+// temporaries, as in `log.append({.key = id, .value = to_json(order)})`. So use it only as a
+// parameter.
+struct AnyRecord {
+  std::optional<AnyBytes> key{};
+  std::optional<AnyBytes> value{};
+  std::span<const Header> headers{};
+  std::optional<AnyTime> timestamp{};
+
+  Record view() const noexcept { return {key, value, headers, timestamp}; }
+};
+
+inline Record::operator AnyRecord() const noexcept { return {key, value, headers, timestamp}; }
 
 // The headers of a record that was read: a forward range of Header, decoded while it is walked.
 // Borrows from its RecordView's storage.
@@ -106,14 +127,17 @@ class HeadersView {
   Bytes encoded_{};
 };
 
+// Appends within this time of one another may share the append time of the first.
+inline constexpr std::chrono::milliseconds append_time_precision{25};
+
 // A record as the log holds it. Its bytes live in the log's own storage or, of a compressed batch,
 // in the Reader that gave it: they stay valid until that moves on or is destroyed.
 struct RecordView {
   Offset offset{};
   Epoch epoch{};
   Timestamp timestamp{};  // the record's own, or the time of its append
-  // When the log took it, to the precision of its frame (compaction: of its neighbours); never runs
-  // backwards.
+  // When the log took it, to append_time_precision; never runs backwards. Compaction may give a
+  // record that of a later neighbour.
   Timestamp append_time{};
   std::optional<Bytes> key{};
   std::optional<Bytes> value{};

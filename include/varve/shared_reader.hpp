@@ -1,8 +1,10 @@
 // SharedReader: hands the records of one named reader to a pool of workers.
 //
-//   SharedReader jobs(log.open_reader("pool").value());
+//   SharedReader jobs(log.open_reader("worker").value());
 //   // On any number of threads:
-//   while (const auto job = jobs.take(1h).value()) {
+//   for (;;) {
+//     const auto job = jobs.take(1h).value();
+//     if (!job) continue;  // no job yet
 //     handle(*job);
 //     jobs.done(job->offset).value();
 //   }
@@ -36,11 +38,11 @@ class VARVE_EXPORT SharedReader {
   ~SharedReader();
 
   // Returns a copy of the next record, or nullopt if none comes within `timeout`. If there is none,
-  // it first commits what done() has not: a position after damage, or one whose commit has failed.
+  // it first commits what done() has not: a position after skip_to(), or one whose commit has failed.
   //
-  // Errors: Errc::corrupt (records are damaged) goes to each thread that calls, and the position
-  // stays before them. A thread that calls again after this error skips them for the whole pool. On
-  // a replica, calls return it until the records are repaired.
+  // Errors: Errc::corrupt or Errc::offset_out_of_range (records are damaged or deleted): the pool
+  // stays before them, and every call returns the error until they are repaired or skip_to() passes
+  // them.
   // Errc::closed after stop(), Errc::invalid_argument (the Reader has no name), and those of
   // Reader::next, Reader::wait and Reader::commit.
   Result<std::optional<OwnedRecord>> take(std::chrono::milliseconds timeout);
@@ -51,6 +53,14 @@ class VARVE_EXPORT SharedReader {
   // Errors: Errc::invalid_argument (the job was not taken, or is done already), and those of
   // Reader::commit. After these the job counts as done, and a later call repeats the commit.
   Result<void> done(Offset offset);
+
+  // Gives up the records below `offset` that were not taken yet, if there are any. To accept a loss,
+  // pass the end of Error::damaged_offsets(), or the beginning of Error::available_offsets(). Every
+  // worker that got the error may do so. The next take() or done() commits the new position.
+  //
+  // Errors: Errc::offset_out_of_range (`offset` is above the log's end, or the suffix was truncated
+  // below the pool's next record), Errc::invalid_argument (the Reader has no name).
+  Result<void> skip_to(Offset offset);
 
   // Makes running and later calls of take() return Errc::closed. done() keeps working.
   void stop() noexcept;

@@ -90,7 +90,7 @@ VARVE_EXPORT Result<SnapshotReport> snapshot(const std::filesystem::path& from,
 VARVE_EXPORT Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
                                             const RestoreOptions& options = {});
 
-// The same of directories; `to` is made if it is missing.
+// The same of directories; `to` is made if it is missing, as by open_restore_target().
 VARVE_EXPORT Result<SnapshotReport> restore(const std::filesystem::path& backup,
                                             const std::filesystem::path& to,
                                             const RestoreOptions& options = {});

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "varve/export.hpp"
 #include "varve/options.hpp"
@@ -22,7 +23,7 @@ class [[nodiscard]] Subscription;  // here, because gcc 12 refuses it beside VAR
 using RecordHandler = std::function<bool(const RecordView&)>;
 
 struct SubscribeOptions {
-  Visible visible = Visible::committed;
+  Visible visible = Visible::acknowledged;
 
   // While records arrive at shorter intervals than this, a subscriber that has caught up pauses for
   // this long, so that no append has to wake it. They reach it at most this late. Otherwise it
@@ -35,14 +36,21 @@ struct SubscribeOptions {
   // offsets repeat with a higher epoch.
   bool skip_lost = false;
 
-  // Protects the records that were not delivered yet with a Pin. Only for a log open for writing.
-  bool pin = false;
+  // Whether a Pin protects the records that were not delivered yet, so that a handler that is stuck
+  // makes the log grow. True needs a log that is open for writing. nullopt: it does in such a log,
+  // unless `skip_lost` is set, but lets a checkpoint overtake Log::replay, which restores that.
+  std::optional<bool> pin{};
+
+  // Called once with status() when the subscription ends, unless stop() or its destructor has ended
+  // it. It runs on the subscription's thread, and may destroy the Subscription. Exceptions that it
+  // throws are ignored.
+  std::function<void(const Result<void>&)> on_end{};
 };
 
 // A subscriber, at its own pace: it reads the log as a Reader does, history first, so neither
 // appends nor other subscribers wait for it. Costs a thread. Destroying it ends it, after the call
-// of the handler that is under way. Any thread. In a forked child it is not active, and neither it
-// nor the handler is ever destroyed.
+// of the handler that is under way. Any thread. In a forked child it has ended with
+// Errc::closed, and neither it nor the handler is ever destroyed.
 class VARVE_EXPORT Subscription {
  public:
   // What was moved from can be assigned to and destroyed, nothing else.

@@ -14,68 +14,10 @@
 #include <type_traits>
 #include <utility>
 
+#include "varve/bytes.hpp"
 #include "varve/export.hpp"
 
 namespace varve::inline v0 {
-
-// Bytes borrowed from somebody else, never owned. How long they live is said where they are handed
-// over.
-using Bytes = std::span<const std::byte>;
-
-// Views text as bytes and bytes as text. Both borrow, neither checks an encoding. The bytes of a
-// temporary string last until the end of the statement, and clang warns of a Bytes or Record that
-// outlives them. Batch copies them.
-inline Bytes bytes(std::string_view text VARVE_LIFETIMEBOUND) noexcept {
-  return {reinterpret_cast<const std::byte*>(text.data()), text.size()};
-}
-inline std::string_view text(Bytes bytes VARVE_LIFETIMEBOUND) noexcept {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
-#if defined(__clang__)
-// clang follows a lifetime through these conversions, but not through those of the standard library.
-namespace detail {
-struct TemporaryString {
-  template <std::same_as<std::string> String>
-  TemporaryString(String&& string) noexcept : text(string) {}
-  std::span<char> text;
-};
-// The base is not Bytes, because a conversion to a base calls no function.
-struct TemporaryBytes : std::span<std::byte> {
-  operator Bytes() && noexcept VARVE_LIFETIMEBOUND { return {data(), size()}; }
-  operator std::optional<Bytes>() && noexcept VARVE_LIFETIMEBOUND { return Bytes(data(), size()); }
-};
-}  // namespace detail
-
-// With the unnamed parameter, a call prefers this overload, and `bytes` as an argument ignores it.
-inline detail::TemporaryBytes bytes(detail::TemporaryString string,
-                                    const void* const
-                                    __attribute__((pass_object_size(0))) = nullptr) noexcept {
-  return {{reinterpret_cast<std::byte*>(string.text.data()), string.text.size()}};
-}
-#endif
-
-namespace detail {
-template <class T>
-concept ByteLike = sizeof(T) == 1 && (std::is_same_v<T, std::byte> || std::is_integral_v<T>);
-template <class Range>
-concept ByteRange =
-    ByteLike<typename decltype(std::span(std::declval<const Range&>()))::value_type> &&
-    !std::is_same_v<std::remove_extent_t<Range>, char>;
-template <class Range>  // which may end before its bytes do
-concept ByteView = ByteRange<Range> && std::ranges::enable_borrowed_range<Range>;
-}  // namespace detail
-
-// Views a vector, array or span of std::byte, char or 8-bit integers as bytes. Borrows. For a string
-// literal use bytes(), which leaves out the terminator.
-template <detail::ByteRange Range>
-Bytes byte_view(const Range& range VARVE_LIFETIMEBOUND) noexcept {
-  return std::as_bytes(std::span(range));
-}
-template <detail::ByteView View>
-Bytes byte_view(const View& view) noexcept {
-  return std::as_bytes(std::span(view));
-}
 
 // The number of a record in its log: each gets the next one, from the log's first offset on (0
 // unless chosen otherwise), and none is used twice within an epoch. Compaction and salvage leave
@@ -164,6 +106,15 @@ enum class CopyEpoch : std::uint8_t {
 
 // Wall-clock time in milliseconds since 1970-01-01T00:00:00Z.
 using Timestamp = std::chrono::sys_time<std::chrono::milliseconds>;
+
+// A Timestamp to be stored, from any time of the system's clock that counts in integers. Fractions
+// of a millisecond are cut off.
+struct AnyTime : Timestamp {
+  AnyTime() = default;
+  template <std::integral Count, class Period>
+  constexpr AnyTime(std::chrono::sys_time<std::chrono::duration<Count, Period>> time) noexcept
+      : Timestamp(std::chrono::floor<std::chrono::milliseconds>(time)) {}
+};
 
 }  // namespace varve::inline v0
 

@@ -33,7 +33,8 @@ inline constexpr std::size_t values_bytes_max = 1u << 20;
 // Errors that change nothing: Errc::invalid_argument (the name, or values_bytes_max), Errc::closed,
 // Errc::read_only, or those of load_value(). After Errc::no_space, Errc::failed or an error of the
 // system, the next open finds either value.
-VARVE_EXPORT Result<void> store_value(Log& log, std::string_view name, std::optional<Bytes> value);
+VARVE_EXPORT Result<void> store_value(Log& log, std::string_view name,
+                                      std::optional<AnyBytes> value);
 
 // Returns a copy of the value, or nullopt if there is none. The writer gets only durable values. A
 // read-only log reads the file on each call, and can see a value before its sync has finished.

@@ -3,6 +3,7 @@
 #include "varve/batch.hpp"
 #include "varve/batch_compactor.hpp"
 #include "varve/batch_view.hpp"
+#include "varve/bytes.hpp"
 #include "varve/checkpoint.hpp"
 #include "varve/cipher.hpp"
 #include "varve/compression.hpp"

@@ -23,7 +23,7 @@ struct ReplayOptions {
   std::function<bool(const Error&)> on_damage{};
 };
 
-// Like Log::replay, but on the calling thread, and only up to the log's present high_watermark().
+// Like Log::replay, but on the calling thread, and only up to the records that are visible now.
 // Calls `restore` if the checkpoint is ahead of the state, and `apply` with each record after it.
 // If another thread or process stores a checkpoint that removes those records meanwhile, it calls
 // `restore` again. Works on a read-only log too. Exceptions of the handlers are passed on.

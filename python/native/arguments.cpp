@@ -10,25 +10,47 @@
 namespace varve::inline v0::python {
 namespace {
 
+// The functions of _data.py, for what is not converted here. The objects are never freed.
+struct Converters {
+  PyObject* copy_of = nullptr;
+  PyObject* milliseconds_of = nullptr;
+  PyObject* format = nullptr;  // the name of a memoryview's attribute
+} converters;
+
+void set_converters(PyObject* copy_of, PyObject* milliseconds_of) {
+  converters = {Ref::share(copy_of).release(), Ref::share(milliseconds_of).release(),
+                call(PyUnicode_InternFromString, "format").release()};
+}
+
 std::uint64_t to_unsigned(PyObject* object, const char* name, unsigned long long high) {
   const Ref number = call(PyNumber_Index, object);
-  const unsigned long long value = PyLong_AsUnsignedLongLong(number.get());
+  const unsigned long long value = trapped(PyLong_AsUnsignedLongLong, number.get());
   if (value <= high && (value != ~0ULL || PyErr_Occurred() == nullptr)) return value;
-  PyErr_Clear();
+  trapped(PyErr_Clear);
   refuse(PyExc_ValueError, "%s must be from 0 to %llu, not %S", name, high, number.get());
 }
 
 // Nullopt if the str has surrogates. The str owns the bytes.
 std::optional<std::string_view> utf8_of(PyObject* str) {
   Py_ssize_t size = 0;
-  if (const char* const data = PyUnicode_AsUTF8AndSize(str, &size))
+  if (const char* const data = trapped(PyUnicode_AsUTF8AndSize, str, &size))
     return std::string_view(data, static_cast<std::size_t>(size));
-  PyErr_Clear();
+  trapped(PyErr_Clear);
   return std::nullopt;
 }
 
 bool is_bytes(PyObject* object) { return PyBytes_CheckExact(object) || PyBytes_Check(object); }
 bool is_str(PyObject* object) { return PyUnicode_CheckExact(object) || PyUnicode_Check(object); }
+
+// Another thread may change a buffer.
+Ref copy_of_buffer(PyObject* object) {
+  const bool holds_bytes =
+      PyByteArray_CheckExact(object) ||
+      (PyMemoryView_Check(object) &&
+       utf8_of(call(PyObject_GetAttr, object, converters.format).get()) == "B");
+  return holds_bytes ? call(PyBytes_FromObject, object)
+                     : call(PyObject_CallFunctionObjArgs, converters.copy_of, object, nullptr);
+}
 
 Offset checked_offset(PyObject* object, PyObject* name) {
   return to_offset(object, to_text(name).c_str());
@@ -50,9 +72,11 @@ std::uint32_t to_uint32(PyObject* object, const char* name) {
       to_unsigned(object, name, std::numeric_limits<std::uint32_t>::max()));
 }
 
-Timestamp to_timestamp(PyObject* milliseconds) {
+Timestamp to_timestamp(PyObject* time) {
   using Limits = std::numeric_limits<long long>;
-  const Ref number = call(PyNumber_Index, milliseconds);
+  const Ref number = PyIndex_Check(time) != 0 ? call(PyNumber_Index, time)
+                                              : call(PyObject_CallFunctionObjArgs,
+                                                     converters.milliseconds_of, time, nullptr);
   int overflow = 0;
   const long long value = PyLong_AsLongLongAndOverflow(number.get(), &overflow);
   if (overflow != 0)
@@ -94,8 +118,8 @@ Bytes Loans::bytes_of(PyObject* object) {
   if (!PyBytes_CheckExact(object) && is_str(object)) {
     if (const auto utf8 = utf8_of(object)) return bytes(*utf8);
     object = keep(call(PyUnicode_AsEncodedString, object, "utf-8", "surrogateescape"));
-  } else if (!is_bytes(object)) {  // a copy, because another thread may change it
-    object = keep(call(PyBytes_FromObject, call(PyMemoryView_FromObject, object).get()));
+  } else if (!is_bytes(object)) {
+    object = keep(copy_of_buffer(object));
   }
   char* data = nullptr;
   Py_ssize_t size = 0;
@@ -103,6 +127,9 @@ Bytes Loans::bytes_of(PyObject* object) {
   return bytes({data, static_cast<std::size_t>(size)});
 }
 
-void add_arguments(PyObject* module) { add_function<checked_offset>(module, "checked_offset"); }
+void add_arguments(PyObject* module) {
+  add_function<checked_offset>(module, "checked_offset");
+  add_function<set_converters>(module, "set_converters");
+}
 
 }  // namespace varve::inline v0::python

@@ -19,7 +19,7 @@ Offset to_offset(PyObject* object, const char* name);
 std::optional<Offset> to_optional_offset(PyObject* object, const char* name);
 std::uint32_t to_uint32(PyObject* object, const char* name);
 
-Timestamp to_timestamp(PyObject* milliseconds);
+Timestamp to_timestamp(PyObject* time);
 std::optional<std::chrono::milliseconds> to_expiry(PyObject* milliseconds);
 Ack to_ack(PyObject* object);
 NamedReaderOptions to_reader_options(PyObject* start, bool durable, PyObject* expiry,
@@ -32,7 +32,7 @@ std::string to_text(PyObject* object);
 // destroyed.
 class Loans {
  public:
-  // Of a str as UTF-8, or of any object with a buffer. The caller keeps `object` alive.
+  // Of a str as UTF-8, or of a buffer that is no number and holds no addresses. The caller keeps `object` alive.
   Bytes bytes_of(PyObject* object);
 
   // The same, but None is absent.

@@ -14,18 +14,20 @@ namespace {
 struct RecordClass {
   PyTypeObject* type = nullptr;
   PyObject* header_pairs = nullptr;  // turns any headers into an iterable of their pairs
+  PyObject* header_pair = nullptr;   // turns one header into a tuple
   PyObject* value = nullptr;         // the names of the fields
   PyObject* key = nullptr;
   PyObject* headers = nullptr;
   PyObject* timestamp_ms = nullptr;
 } record_class;
 
-void set_record_class(PyObject* type, PyObject* header_pairs) {
+void set_record_class(PyObject* type, PyObject* header_pairs, PyObject* header_pair) {
   const auto name = [](const char* field) {
     return call(PyUnicode_InternFromString, field).release();
   };
   record_class = {reinterpret_cast<PyTypeObject*>(Ref::share(type).release()),
                   Ref::share(header_pairs).release(),
+                  Ref::share(header_pair).release(),
                   name("value"),
                   name("key"),
                   name("headers"),
@@ -42,9 +44,7 @@ template <class Each>
 void for_each_item(PyObject* iterable, const Each& each) {
   const Ref iterator = call(PyObject_GetIter, iterable);
   for (;;) {
-    ExitTrap trap;
-    PyObject* const item = PyIter_Next(iterator.get());
-    trap.lift();
+    PyObject* const item = trapped(PyIter_Next, iterator.get());
     if (item == nullptr) break;
     each(Ref(item));
   }
@@ -93,7 +93,10 @@ void RecordParts::add_headers(PyObject* headers) {
           ? Ref::share(headers)
           : call(PyObject_CallFunctionObjArgs, record_class.header_pairs, headers, nullptr);
   for_each_item(pairs.get(), [this](const Ref& item) {
-    const Ref pair = call(PySequence_Tuple, item.get());
+    const Ref pair =
+        PyTuple_CheckExact(item.get()) || PyList_CheckExact(item.get())
+            ? call(PySequence_Tuple, item.get())
+            : call(PyObject_CallFunctionObjArgs, record_class.header_pair, item.get(), nullptr);
     if (PyTuple_Size(pair.get()) != 2)
       refuse(PyExc_ValueError, "a header must be a name and a value, not %R", pair.get());
     add_header(Ref::share(PyTuple_GetItem(pair.get(), 0)),

@@ -6,6 +6,7 @@
 #include "binding.hpp"
 #include "stored_record.hpp"
 #include "varve/detail/base/copied_record.hpp"
+#include "varve/detail/base/log_handle.hpp"
 
 namespace varve::inline v0::python {
 namespace {
@@ -46,15 +47,14 @@ Cursor::Lock Cursor::lock_if_possible() {
 }
 
 Cursor::Lock Cursor::lock_open() {
+  if (!owner_.is_here()) throw Closed{inherited_reader};
   Lock lock = lock_if_possible();
   if (!lock || is_closed_.load(std::memory_order_relaxed)) throw Closed{"the reader is closed"};
   return lock;
 }
 
 void Cursor::note_position(bool is_in_frame) {
-  const std::uint64_t next = reader_->next_offset().value;
-  offset_.store(next, std::memory_order_relaxed);
-  finished_.store(next, std::memory_order_relaxed);
+  offset_.store(reader_->next_offset().value, std::memory_order_relaxed);
   is_in_frame_.store(is_in_frame, std::memory_order_relaxed);
 }
 
@@ -65,15 +65,12 @@ Ref Cursor::take() {
   Ref record = new_stored_record();
   const Lock lock = lock_open();
   Reader& reader = *reader_;
-  const Offset from = offset();
   if (!(is_in_frame_.load(std::memory_order_relaxed) ? reader.advance() : without_gil([&] {
         return reader.advance();
       }))) {
     note_position(false);
     turn_bytes_.store(0, std::memory_order_relaxed);
-    const Result<void> status = reader.status();
-    if (!status && status.error() == Errc::corrupt) finished_.store(from.value);
-    status.value();
+    reader.status().value();
     return {};
   }
   try {
@@ -110,15 +107,23 @@ Ref Cursor::take_within(const Deadline& deadline) {
   }
 }
 
+void Cursor::begin_iteration() {
+  const Lock lock = lock_open();
+  detail::check_open(*log_).value();
+  has_begun_.store(true);
+}
+
 Ref Cursor::next() {
+  if (!kind_.follows) return take();
+  if (!has_begun_.load(std::memory_order_relaxed)) begin_iteration();
   try {
-    return kind_.follows ? take_within(Deadline(Py_None)) : take();
+    return take_within(Deadline(Py_None));
   } catch (const Closed&) {
-    return {};
+    if (!is_ended_by_close()) throw;
   } catch (const Exception& thrown) {
-    if (thrown.error() != Errc::closed) throw;
-    return {};
+    if (thrown.error() != Errc::closed || !is_ended_by_close()) throw;
   }
+  return {};
 }
 
 Ref Cursor::poll(PyObject* timeout) { return take_within(Deadline(timeout)); }

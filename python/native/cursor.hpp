@@ -16,12 +16,15 @@
 
 namespace varve::inline v0::python {
 
+inline constexpr const char* inherited_reader =
+    "the reader belongs to the parent process; open the log again after fork()";
+
 // A lock guards the Reader. No call holds it while it waits for records or runs Python code, so
 // other threads and signal handlers may call anything. After close(), calls throw Closed.
 class Cursor {
  public:
   struct Kind {
-    Visible visible = Visible::committed;
+    Visible visible = Visible::acknowledged;
     bool follows = false;  // an iteration waits for new records
     bool is_named = false;
     bool is_newest_first = false;
@@ -31,6 +34,11 @@ class Cursor {
   Cursor(const Cursor&) = delete;
   Cursor& operator=(const Cursor&) = delete;
   ~Cursor();
+
+  // An iteration that follows, and has begun while the reader and its log were open, is ended by
+  // closing either. That is an error for all others.
+  void begin_iteration();
+  bool is_ended_by_close() const { return kind_.follows && has_begun_.load() && owner_.is_here(); }
 
   // These return a StoredRecord, or null at the end of an iteration or of the timeout.
   Ref next();
@@ -50,8 +58,6 @@ class Cursor {
   bool follows() const { return kind_.follows; }
   bool may_wait() const { return !kind_.is_newest_first; }
   Offset offset() const { return {offset_.load(std::memory_order_relaxed)}; }
-  // The position of a commit. It passes damage only once the caller has read on.
-  Offset finished() const { return {finished_.load(std::memory_order_relaxed)}; }
 
  private:
   using Lock = std::unique_lock<std::mutex>;
@@ -72,11 +78,11 @@ class Cursor {
 
   // Written under the lock.
   std::atomic<std::uint64_t> offset_{0};
-  std::atomic<std::uint64_t> finished_{0};
   std::atomic<bool> is_in_frame_{false};       // the next record is verified, and needs no I/O
   std::atomic<std::ptrdiff_t> turn_bytes_{0};  // that the present turn may still read
 
   std::atomic<bool> is_closed_{false};
+  std::atomic<bool> has_begun_{false};
 };
 
 }  // namespace varve::inline v0::python

@@ -13,7 +13,7 @@ namespace {
 double seconds_of(PyObject* timeout) {
   if (timeout == Py_None) return std::numeric_limits<double>::infinity();
   const double seconds =
-      PyLong_CheckExact(timeout) ? PyLong_AsDouble(timeout) : PyFloat_AsDouble(timeout);
+      trapped(PyLong_CheckExact(timeout) ? PyLong_AsDouble : PyFloat_AsDouble, timeout);
   if (seconds >= 0) return seconds;
   if (PyErr_Occurred() != nullptr) throw Raised();
   refuse(PyExc_ValueError, "timeout must be at least 0 seconds, or None for no limit, not %S",

@@ -43,11 +43,12 @@ template <class Make>
 void set_made(const Make& make) {
   try {
     const Ref exception = make();
-    PyErr_SetObject(reinterpret_cast<PyObject*>(Py_TYPE(exception.get())), exception.get());
+    trapped(PyErr_SetObject, reinterpret_cast<PyObject*>(Py_TYPE(exception.get())),
+            exception.get());
   } catch (const Raised&) {
     return;  // that exception takes its place
   } catch (const std::bad_alloc&) {
-    PyErr_NoMemory();
+    trapped(PyErr_NoMemory);
   }
 }
 

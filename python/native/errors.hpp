@@ -37,7 +37,7 @@ PyObject* shielded(const Work& work) {
 // Raises a built-in exception. The format is that of PyUnicode_FromFormat.
 template <class... Arguments>
 [[noreturn]] void refuse(PyObject* type, const char* format, Arguments... arguments) {
-  PyErr_SetObject(type, call(PyUnicode_FromFormat, format, arguments...).get());
+  trapped(PyErr_SetObject, type, call(PyUnicode_FromFormat, format, arguments...).get());
   throw Raised();
 }
 

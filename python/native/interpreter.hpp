@@ -5,34 +5,13 @@
 #include <unistd.h>
 
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 namespace varve::inline v0::python {
 
 // Thrown when a Python exception is set.
 struct Raised {};
-
-// Owns a reference, or is null. It needs the GIL.
-class Ref {
- public:
-  Ref() = default;
-  explicit Ref(PyObject* owned) noexcept : object_(owned) {}
-  Ref(Ref&& other) noexcept : object_(other.release()) {}
-  Ref& operator=(Ref&&) = delete;
-  ~Ref() { Py_XDECREF(object_); }
-
-  static Ref share(PyObject* borrowed) noexcept {
-    Py_XINCREF(borrowed);
-    return Ref(borrowed);
-  }
-
-  explicit operator bool() const noexcept { return object_ != nullptr; }
-  PyObject* get() const noexcept { return object_; }
-  PyObject* release() noexcept { return std::exchange(object_, nullptr); }
-
- private:
-  PyObject* object_ = nullptr;
-};
 
 // Before Python 3.14, an interpreter that exits ends a daemon thread that asks for the GIL, by
 // unwinding its stack. Destructors would then run without the GIL, or abort. This stops the thread
@@ -53,12 +32,59 @@ class ExitTrap {
   bool is_set_ = true;
 };
 
+// Calls a function of the interpreter that may give up the GIL. Any may that runs Python code, frees
+// an object, or raises an exception, whose allocation can start the garbage collector.
+template <class Function, class... Arguments>
+auto trapped(Function function, Arguments... arguments) {
+  ExitTrap trap;
+  if constexpr (std::is_void_v<decltype(function(arguments...))>) {
+    function(arguments...);
+    trap.lift();
+  } else {
+    const auto result = function(arguments...);
+    trap.lift();
+    return result;
+  }
+}
+
+// Owns a reference, or is null. It needs the GIL.
+class Ref {
+ public:
+  Ref() = default;
+  explicit Ref(PyObject* owned) noexcept : object_(owned) {}
+  Ref(Ref&& other) noexcept : object_(other.release()) {}
+  Ref& operator=(Ref&&) = delete;
+  ~Ref() {
+    if (object_ == nullptr) return;
+#ifndef Py_GIL_DISABLED
+    if (Py_REFCNT(object_) > 1) {
+      Py_DECREF(object_);
+      return;
+    }
+#endif
+    drop_last(object_);
+  }
+
+  static Ref share(PyObject* borrowed) noexcept {
+    Py_XINCREF(borrowed);
+    return Ref(borrowed);
+  }
+
+  explicit operator bool() const noexcept { return object_ != nullptr; }
+  PyObject* get() const noexcept { return object_; }
+  PyObject* release() noexcept { return std::exchange(object_, nullptr); }
+
+ private:
+  // Inside the destructor, which is noexcept, the compiler may leave out the trap.
+  [[gnu::noinline]] static void drop_last(PyObject* object) { trapped(Py_DecRef, object); }
+
+  PyObject* object_ = nullptr;
+};
+
 // Calls a function of the interpreter that returns a new reference. Throws if that is null.
 template <class Function, class... Arguments>
 Ref call(Function function, Arguments... arguments) {
-  ExitTrap trap;
-  PyObject* const result = function(arguments...);
-  trap.lift();
+  PyObject* const result = trapped(function, arguments...);
   if (result == nullptr) throw Raised();
   return Ref(result);
 }
@@ -66,9 +92,7 @@ Ref call(Function function, Arguments... arguments) {
 // The same for a function that returns a negative number after an error.
 template <class Function, class... Arguments>
 int check(Function function, Arguments... arguments) {
-  ExitTrap trap;
-  const int result = function(arguments...);
-  trap.lift();
+  const int result = trapped(function, arguments...);
   if (result < 0) throw Raised();
   return result;
 }
@@ -94,9 +118,7 @@ class ReleasedGil {
  private:
   // Inside the destructor, which is noexcept, the compiler may leave out the trap.
   [[gnu::noinline]] static void restore(PyThreadState* thread) {
-    ExitTrap trap;
-    PyEval_RestoreThread(thread);
-    trap.lift();
+    trapped(PyEval_RestoreThread, thread);
   }
 
   PyThreadState* const thread_ = PyEval_SaveThread();
@@ -115,7 +137,7 @@ class ObjectLock {
   ObjectLock(const ObjectLock&) = delete;
   ObjectLock& operator=(const ObjectLock&) = delete;
 #ifdef Py_GIL_DISABLED
-  explicit ObjectLock(PyObject* object) { PyCriticalSection_Begin(&section_, object); }
+  explicit ObjectLock(PyObject* object) { trapped(PyCriticalSection_Begin, &section_, object); }
   ~ObjectLock() { PyCriticalSection_End(&section_); }
 
  private:

@@ -8,6 +8,7 @@
 #include "c/keys.hpp"
 #include "module.hpp"
 #include "stored_record.hpp"
+#include "varve/detail/base/log_handle.hpp"
 #include "varve/log_store.hpp"
 #include "varve/write_ahead.hpp"
 
@@ -17,7 +18,12 @@ namespace {
 // For a member of Log, or a function of one, that has no other parameter.
 template <auto Function>
 std::invoke_result_t<decltype(Function), Log&> on_log(const SharedLog& log) {
+  detail::check_here(*log).value();  // a forked child would get the offsets of the past
   return without_gil([&] { return std::invoke(Function, *log); });
+}
+
+Result<void> close_log(const SharedLog& log) {
+  return without_gil([&] { return log->close(); });
 }
 
 std::uint32_t epoch_of(const SharedLog& log) { return on_log<&Log::epoch>(log).value; }
@@ -30,6 +36,11 @@ Ref read_one(const SharedLog& log, PyObject* offset) {
 Result<Offset> find_time(const SharedLog& log, PyObject* timestamp_ms) {
   const Timestamp time = to_timestamp(timestamp_ms);
   return without_gil([&] { return log->find(time); });
+}
+
+Result<Offset> find_append_time(const SharedLog& log, PyObject* append_time_ms) {
+  const Timestamp time = to_timestamp(append_time_ms);
+  return without_gil([&] { return log->find_append_time(time); });
 }
 
 Result<void> truncate_prefix(const SharedLog& log, PyObject* new_start) {
@@ -67,7 +78,7 @@ Result<void> retire_key(const SharedLog& log, PyObject* key_id) {
 }  // namespace
 
 void add_logs(PyObject* module) {
-  add_function<on_log<&Log::close>>(module, "close_log");
+  add_function<close_log>(module, "close_log");
   add_function<on_log<&Log::sync>>(module, "sync");
   add_function<on_log<&Log::roll>>(module, "roll");
   add_function<on_log<&Log::start_offset>>(module, "start_offset");
@@ -78,6 +89,7 @@ void add_logs(PyObject* module) {
   add_function<epoch_of>(module, "epoch");
   add_function<read_one>(module, "read_one");
   add_function<find_time>(module, "find_time");
+  add_function<find_append_time>(module, "find_append_time");
   add_function<truncate_prefix>(module, "truncate_prefix");
   add_function<truncate_suffix>(module, "truncate_suffix");
   add_function<restart_log>(module, "restart_at");

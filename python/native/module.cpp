@@ -2,6 +2,7 @@
 #include "module.hpp"
 
 #include <cstdint>
+#include <new>
 
 #include "binding.hpp"
 #include "varve/embedding.hpp"
@@ -18,16 +19,31 @@ void claim_for_this_interpreter() {
            "use it from only one");
 }
 
+void add_members(PyObject* module) {
+  detail::watch_forks();
+  for (const auto add : {add_appends, add_arguments, add_batches, add_completions, add_deadlines,
+                         add_errors, add_logs, add_opening, add_pins, add_readers,
+                         add_shared_readers, add_state, add_stored_records})
+    add(module);
+  add_function<restore_sigbus_handler>(module, "restore_sigbus_handler");
+  check(PyModule_AddStringConstant, module, "VERSION", VARVE_VERSION_STRING);
+  check(PyModule_AddObjectRef, module, "MODULES", call(PyDict_New).get());
+}
+
+// A later import gets the members of the first, because open logs have its types. The interpreter
+// keeps those, so that an application can finalize it and initialize another.
 int fill_module(PyObject* module) {
   const Ref filled(shielded([&] {
     claim_for_this_interpreter();
-    detail::watch_forks();
-    for (const auto add : {add_appends, add_arguments, add_batches, add_completions, add_deadlines,
-                           add_errors, add_logs, add_opening, add_pins, add_readers,
-                           add_shared_readers, add_state, add_stored_records})
-      add(module);
-    add_function<restore_sigbus_handler>(module, "restore_sigbus_handler");
-    check(PyModule_AddStringConstant, module, "VERSION", VARVE_VERSION_STRING);
+    PyObject* const kept = PyInterpreterState_GetDict(PyInterpreterState_Get());
+    if (kept == nullptr) throw std::bad_alloc();
+    const Ref key = call(PyUnicode_FromFormat, "varve._native at %p", PyModule_GetDef(module));
+    if (PyObject* const first = PyDict_GetItem(kept, key.get())) {
+      check(PyDict_Merge, PyModule_GetDict(module), first, /*override=*/0);
+    } else {
+      add_members(module);
+      check(PyDict_SetItem, kept, key.get(), call(PyDict_Copy, PyModule_GetDict(module)).get());
+    }
     return none();
   }));
   return filled ? 0 : -1;

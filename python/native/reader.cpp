@@ -21,7 +21,7 @@ Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, boo
   if (follows && newest_first)
     refuse(PyExc_ValueError, "follow and newest_first exclude each other");
   const std::optional<Offset> from = to_optional_offset(start, "start");
-  const Visible visible = durable ? Visible::durable : Visible::committed;
+  const Visible visible = durable ? Visible::durable : Visible::acknowledged;
   Reader reader = without_gil([&] {
     const auto edge = [&] { return newest_first ? log->end_offset() : log->start_offset(); };
     return log->reader(from ? *from : edge(), {.visible = visible, .newest_first = newest_first});
@@ -37,6 +37,13 @@ Ref open_reader(PyObject* reader_class, const SharedLog& log, PyObject* name, Py
   return make_reader(reader_class, log, std::move(reader), {options.visible, follows, true});
 }
 
+PyObject* iterate(PyObject* reader) {
+  return shielded([&] {
+    Box<Cursor>::content_of(reader).value->begin_iteration();
+    return Ref::share(reader);
+  });
+}
+
 // Null without an exception ends the iteration.
 PyObject* next_record(PyObject* reader) {
   return shielded([&] { return Box<Cursor>::content_of(reader).value->next(); });
@@ -45,7 +52,7 @@ PyObject* next_record(PyObject* reader) {
 }  // namespace
 
 void add_readers(PyObject* module) {
-  add_box<Cursor>(module, "varve._native.Cursor", slot(Py_tp_iter, PyObject_SelfIter),
+  add_box<Cursor>(module, "varve._native.Cursor", slot(Py_tp_iter, iterate),
                   slot(Py_tp_iternext, next_record));
   add_function<read_from>(module, "read");
   add_function<open_reader>(module, "open_reader");
@@ -60,7 +67,8 @@ void add_readers(PyObject* module) {
   add_function<&Cursor::follows>(module, "reader_follows");
   add_function<&Cursor::may_wait>(module, "reader_may_wait");
   add_function<&Cursor::offset>(module, "reader_offset");
-  add_function<&Cursor::finished>(module, "reader_finished");
+  add_function<&Cursor::begin_iteration>(module, "reader_begin_iteration");
+  add_function<&Cursor::is_ended_by_close>(module, "reader_is_ended_by_close");
 }
 
 }  // namespace varve::inline v0::python

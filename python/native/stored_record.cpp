@@ -81,7 +81,7 @@ PyObject* get_headers(PyObject* record, void* /*context*/) {
 
 int set_headers(PyObject* record, PyObject* headers, void* /*context*/) {
   if (headers == nullptr) {
-    PyErr_SetString(PyExc_AttributeError, "a record's headers cannot be deleted");
+    trapped(PyErr_SetString, PyExc_AttributeError, "a record's headers cannot be deleted");
     return -1;
   }
   const ObjectLock lock(record);

@@ -6,7 +6,7 @@
             print(record.offset, record.value)
 """
 
-from . import _native
+from . import _native, _reimport
 from ._compaction import Compaction, CompactionReport
 from ._embedding import restore_sigbus_handler
 from ._errors import Code, Error
@@ -22,3 +22,5 @@ __all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Jou
            "Reader", "Record", "SharedReader", "StoredRecord", "restore_sigbus_handler"]
 __all__ += ["checkpoint_due", "load_value", "replay_now", "restart_at", "store_value", "sync_async"]
 __version__: str = _native.VERSION
+
+_reimport.keep_modules()

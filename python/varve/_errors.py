@@ -3,6 +3,7 @@
 import enum
 
 from . import _native
+from ._wording import in_python_terms
 
 
 class Code(enum.IntEnum):
@@ -26,7 +27,7 @@ class Code(enum.IntEnum):
 
 
 class Error(Exception):
-    """Compare `code` with a Code. Errors of the operating system are raised as OSError instead.
+    """`code` is a Code. Errors of the operating system are raised as OSError instead.
 
     Each call lists its errors, apart from those that any can raise: TypeError or ValueError for a
     malformed argument, MemoryError, OSError with ENOMEM, and Code.INTERNAL. After the last three
@@ -46,7 +47,7 @@ class Error(Exception):
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(code, message)
-        self.code = code
+        self.code = Code(code)
 
     def __str__(self) -> str:
         return str(self.args[1])
@@ -55,7 +56,7 @@ class Error(Exception):
 def _make_error(status: int, message: bytes, damaged: range | None = None,
                 available: range | None = None, actual_end: int | None = None) -> Error | OSError:
     """`status` is a Code, or a negated errno."""
-    text = message.decode(errors="replace")
+    text = in_python_terms(message.decode(errors="replace"))
     if status < 0:
         return OSError(-status, text)
     error = Error(status, text)

@@ -9,6 +9,7 @@ from typing import Literal, NoReturn
 from . import _arguments, _loop, _native
 from ._arguments import Data, Milliseconds, StrPath
 from ._compaction import Compaction, CompactionReport
+from ._data import Time
 from ._journal import Journal
 from ._reader import Reader
 from ._records import Batch, Checkpoint, Headers, Pin, Record, StoredRecord, to_batch
@@ -23,7 +24,7 @@ class Log:
         self, directory: StrPath, *,
         journal: Journal | None = None,
         keys: Mapping[int, bytes] | None = None,
-        open_timeout_ms: float | timedelta = 0,
+        open_timeout_ms: float | timedelta | None = None,
         access: Literal["read_write", "read_only"] | None = None,
         create: bool | None = None,
         log_bytes_max: int | None = None,
@@ -57,7 +58,8 @@ class Log:
         `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. A writer waits
         up to `open_timeout_ms` for its turn, and a read-only log for a writer to create it. The
         other arguments are the settings of docs/library/c-api.md, with an underscore for each dot.
-        None keeps a default.
+        None keeps a default. `compression` works on each append by itself, so it needs batches: a
+        small single record is stored uncompressed.
         `untyped` takes them as they are spelled there; type checkers refuse that.
 
         Raises Code.LOCKED (another writer has it), Code.CORRUPT, Code.NOT_A_LOG,
@@ -71,7 +73,7 @@ class Log:
             os.fsencode(directory), _arguments.settings(settings),
             None if journal is None else journal._journal,
             None if keys is None else tuple(keys.items()),
-            _arguments.milliseconds(open_timeout_ms) / 1000)
+            0 if open_timeout_ms is None else _arguments.milliseconds(open_timeout_ms) / 1000)
 
     def close(self) -> None:
         """Makes all records durable and unlocks the log. It may be repeated.
@@ -88,7 +90,7 @@ class Log:
         self.close()
 
     def append(self, value: Data | None, *, key: Data | None = None, headers: Headers = (),
-               timestamp_ms: int | None = None, ack: Ack = "disk", expected_end: int | None = None,
+               timestamp_ms: Time | None = None, ack: Ack = "disk", expected_end: int | None = None,
                expected_epoch: int | None = None, timeout: float | None = 0) -> int:
         """Appends one record as append_batch does, and returns its offset.
 
@@ -119,13 +121,13 @@ class Log:
         - Code.OFFSET_OUT_OF_RANGE: no offsets are left.
         - Code.CORRUPT: a foreign file has the next segment's name.
         - Code.BATCH_TOO_LARGE, Code.READ_ONLY, Code.CLOSED, or another OSError.
-        - TypeError, also for a mapping, or ValueError.
+        - TypeError, also for a mapping or a table, or ValueError.
         """
         return _native.append_batch(self._log, to_batch(records), ack, expected_end, expected_epoch,
                                     timeout)
 
     async def append_async(self, value: Data | None, *, key: Data | None = None,
-                           headers: Headers = (), timestamp_ms: int | None = None,
+                           headers: Headers = (), timestamp_ms: Time | None = None,
                            ack: Ack = "disk", expected_end: int | None = None,
                            expected_epoch: int | None = None, timeout: float | None = 0) -> int:
         """Appends one record as append_batch_async does, and returns its offset.
@@ -179,7 +181,8 @@ class Log:
         """Returns the record at exactly that offset. Use read for consecutive records.
 
         Raises Code.OFFSET_OUT_OF_RANGE (the log does not hold it, also after compaction),
-        Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing) or OSError.
+        Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.TIMED_OUT (its
+        append has waited for its sync for 3 s), Code.CLOSED or OSError.
         """
         return _native.read_one(self._log, offset)
 
@@ -241,13 +244,20 @@ class Log:
         """The epoch of new records. It rises after a crash, a truncation or a restore."""
         return _native.epoch(self._log)
 
-    def find_time(self, timestamp_ms: int) -> int:
+    def find_time(self, timestamp_ms: Time) -> int:
         """The offset of the first record with that timestamp or a later one, or else the end.
 
         Raises Code.CORRUPT, Code.UNSUPPORTED_FORMAT, Code.OFFSET_OUT_OF_RANGE or OSError, as a read
         does.
         """
         return _native.find_time(self._log, timestamp_ms)
+
+    def find_append_time(self, append_time_ms: Time) -> int:
+        """Like find_time, by StoredRecord.append_time_ms, which the application cannot set.
+
+        Raises the errors of find_time.
+        """
+        return _native.find_append_time(self._log, append_time_ms)
 
     def truncate_prefix(self, new_start: int) -> None:
         """Durably removes the records below `new_start`, pinned ones too.

@@ -190,11 +190,6 @@ def run_other_tasks() -> Awaitable[None]:
     return asyncio.sleep(0)
 
 
-def current_task() -> object:
-    import asyncio
-    return asyncio.current_task()
-
-
 async def in_thread(work: Callable[[], object]) -> None:
     import asyncio
     await asyncio.to_thread(work)

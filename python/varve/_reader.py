@@ -13,9 +13,12 @@ from ._records import StoredRecord
 class Reader(_native.Cursor):
     """A cursor from Log.read or Log.open_reader, for `for` and `async for`.
 
-    After an iteration has caught up, another returns the newer records. After Code.CORRUPT it
-    continues behind the damage. A timeout or a cancellation skips no record. Threads may share it,
-    and each record goes to one of them. Any thread or signal handler may close it.
+    After an iteration has caught up, another returns the newer records. After Code.CORRUPT a named
+    reader stays before the damage until seek, and any other continues behind it. A timeout or a
+    cancellation skips no record. Threads may share it, and each record goes to one of them.
+
+    Any thread or signal handler may close it. Closing it or its log ends a running iteration with
+    `follow`. Any other iteration raises Code.CLOSED then, as does every read in a forked child.
     """
 
     @property
@@ -39,9 +42,9 @@ class Reader(_native.Cursor):
     def poll(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next record, or None after `timeout` seconds; a timeout of None has no limit.
 
-        Raises Code.CORRUPT (the next call continues after the damage), Code.OFFSET_OUT_OF_RANGE
-        (seek to continue), Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.CLOSED (the
-        reader is closed, or would wait for a closed log), Code.FAILED (no more records can come) or
+        Raises Code.CORRUPT (a named reader must seek to continue), Code.OFFSET_OUT_OF_RANGE (seek
+        to continue), Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.CLOSED (the reader
+        is closed, or has read all of a closed log), Code.FAILED (no more records can come) or
         OSError.
         """
         return _native.reader_poll(self, timeout)
@@ -62,15 +65,14 @@ class Reader(_native.Cursor):
     def commit(self, offset: int | None = None) -> None:
         """Stores the position of a reader from Log.open_reader. Any thread may call it.
 
-        The position is after the last record that the reader has returned, so after Code.CORRUPT it
-        is before the damage. If records finish later than they are read, pass the offset of the
-        first unfinished one.
+        The position is the reader's `offset`. If records finish later than they are read, pass the
+        offset of the first unfinished one.
 
         Raises Code.INVALID_ARGUMENT (the reader has no name, or has not reached `offset`),
-        Code.OFFSET_OUT_OF_RANGE, Code.CORRUPT, Code.CLOSED, Code.FAILED or OSError. After the last
-        two, either position may be stored.
+        Code.OFFSET_OUT_OF_RANGE, Code.CLOSED, Code.FAILED or OSError. After the last two,
+        either position may be stored.
         """
-        self._commits().commit(self, _native.reader_finished(self) if offset is None else offset)
+        self._commits().commit(self, self.offset if offset is None else offset)
 
     def commit_async(self, offset: int | None = None) -> Coroutine[Any, Any, None]:
         """Like commit, but syncs on the loop's executor. A cancelled commit may be stored.
@@ -80,27 +82,29 @@ class Reader(_native.Cursor):
 
         Raises the errors of commit.
         """
-        position = _native.reader_finished(self) if offset is None else offset
-        return self._commits().commit_async(self, position)
+        return self._commits().commit_async(self, self.offset if offset is None else offset)
 
     def close(self) -> None:
-        """Releases the reader and its name, and ends its iteration. It does not commit.
+        """Releases the reader and its name. It does not commit.
 
         Raises no error.
         """
         _native.reader_close(self)
 
     def __aiter__(self) -> "Reader":
+        _native.reader_begin_iteration(self)
         return self
 
     async def __anext__(self) -> StoredRecord:
         try:
             if record := _native.reader_continue_turn(self):
                 return record
+            if _native.reader_follows(self) and not _native.reader_is_ended_by_close(self):
+                _native.reader_begin_iteration(self)
             if record := await self.poll_async(None if _native.reader_follows(self) else 0):
                 return record
         except Error as error:
-            if error.code != Code.CLOSED:
+            if error.code != Code.CLOSED or not _native.reader_is_ended_by_close(self):
                 raise
         raise StopAsyncIteration
 

@@ -13,8 +13,11 @@ class SharedReader:
     """Gives each record to one thread or task, as a job, through `for` or `async for`.
 
     The stored position is the first job that is not done, so that job and all later ones are
-    delivered again when the name is next opened. Each thread or task gets Code.CORRUPT at damage,
-    and the position stays before it. One that then asks for the next job skips it for all.
+    delivered again when the name is next opened. The pool stays before damaged or deleted records,
+    and raises their error until skip_to passes them.
+
+    `stop` ends all iterations. Closing it or its log ends a running iteration with `follow`. Any
+    other iteration raises Code.CLOSED then, as does every one in a forked child.
     """
 
     def __init__(self, log: Log, name: str, *, start: int | None = None, follow: bool = False,
@@ -27,12 +30,12 @@ class SharedReader:
         self._timeout = None if follow else 0
         self._commits_sync = ack == "disk"
         self._stopped = False
-        self._damage: tuple[Error, set[object]] | None = None  # and the tasks that have got it
+        self._has_begun = False  # an iteration, while it and its log were open
 
     def take(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next job, or None after `timeout` seconds; a timeout of None has no limit.
 
-        Raises Code.CLOSED after stop or if it would wait for a closed log, and the errors of
+        Raises Code.CLOSED after stop or the last job of a closed log, and the errors of
         Reader.poll and Reader.commit.
         """
         return _native.pool_take(self._pool, timeout)
@@ -44,7 +47,7 @@ class SharedReader:
         """
         deadline = _native.deadline(timeout)
         await _loop.run_other_tasks()
-        while not (job := self._take_in_task()):
+        while not (job := self.take()):
             if (seconds := _native.seconds_left(deadline)) == 0:
                 break
             await _loop.completions().watch(partial(_native.pool_watch, self._pool), seconds)
@@ -73,6 +76,17 @@ class SharedReader:
         else:
             self.done(offset)
 
+    def skip_to(self, offset: int) -> None:
+        """Gives up the records below `offset` that were not taken yet, if there are any.
+
+        To accept a loss, pass the error's `damaged_offsets.stop` or `available_offsets.start`.
+        Every worker that got the error may do so. The next take or done commits the new position.
+
+        Raises Code.OFFSET_OUT_OF_RANGE (`offset` is above the end, or the suffix was truncated) or
+        Code.CLOSED.
+        """
+        _native.pool_skip_to(self._pool, offset)
+
     @property
     def dropped(self) -> int:
         """As Reader.dropped."""
@@ -87,31 +101,36 @@ class SharedReader:
         _native.pool_stop(self._pool)
 
     def close(self) -> None:
-        """Stops it, and releases its name once running calls have returned. Raises no error."""
-        self._stopped = True
+        """Ends all waits, and releases its name once running calls return. Raises no error."""
         _native.pool_close(self._pool)
 
     def __iter__(self) -> "SharedReader":
+        self._begin_iteration()
         return self
 
     def __next__(self) -> StoredRecord:
+        if not self._has_begun:
+            self._begin_iteration()
         try:
             if job := self.take(self._timeout):
                 return job
         except Error as error:
-            if error.code != Code.CLOSED:
+            if not self._ends_iteration(error):
                 raise
         raise StopIteration
 
     def __aiter__(self) -> "SharedReader":
+        self._begin_iteration()
         return self
 
     async def __anext__(self) -> StoredRecord:
+        if not self._has_begun:
+            self._begin_iteration()
         try:
             if job := await self.take_async(self._timeout):
                 return job
         except Error as error:
-            if error.code != Code.CLOSED:
+            if not self._ends_iteration(error):
                 raise
         raise StopAsyncIteration
 
@@ -121,16 +140,11 @@ class SharedReader:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _take_in_task(self) -> StoredRecord | None:
-        """The library tells callers apart by their threads, but the tasks of a loop share one."""
-        if (damage := self._damage) and not self._stopped:
-            if (task := _loop.current_task()) not in damage[1]:
-                damage[1].add(task)
-                raise damage[0]
-        self._damage = None
-        try:
-            return self.take()
-        except Error as error:
-            if error.damaged_offsets is not None:
-                self._damage = error, {_loop.current_task()}
-            raise
+    def _begin_iteration(self) -> None:
+        if not self._stopped:
+            _native.pool_check_open(self._pool, self._log._log)
+            self._has_begun = True
+
+    def _ends_iteration(self, error: Error) -> bool:
+        is_wanted = self._stopped or self._timeout is None
+        return is_wanted and error.code == Code.CLOSED and _native.pool_is_here(self._pool)

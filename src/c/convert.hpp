@@ -62,9 +62,8 @@ inline void show_headers(const RecordView& from, std::vector<varve_header>& head
 }
 
 inline Result<Visible> visible_of(uint32_t flags) {
-  if (flags == 0) return Visible::committed;
+  if (flags == 0 || flags == VARVE_READ_ACKNOWLEDGED) return Visible::acknowledged;
   if (flags == VARVE_READ_DURABLE) return Visible::durable;
-  if (flags == VARVE_READ_ACKNOWLEDGED) return Visible::acknowledged;
   return Error(Errc::invalid_argument,
                "flags must be 0, VARVE_READ_DURABLE or VARVE_READ_ACKNOWLEDGED");
 }

@@ -71,6 +71,17 @@ VARVE_C_EXPORT int varve_find_time(const varve_log* log, int64_t timestamp_ms, u
   });
 }
 
+VARVE_C_EXPORT int varve_find_append_time(const varve_log* log, int64_t append_time_ms,
+                                          uint64_t* offset) {
+  if (log == nullptr || offset == nullptr) return c::fail_null(__func__, "log and offset");
+  return c::shielded([&] {
+    const auto found =
+        log->log.find_append_time(varve::Timestamp(std::chrono::milliseconds(append_time_ms)));
+    if (found) *offset = found->value;
+    return c::status_of(found);
+  });
+}
+
 VARVE_C_EXPORT int varve_truncate_prefix(varve_log* log, uint64_t new_start) {
   if (log == nullptr) return c::fail_null(__func__, "log");
   return c::shielded([&] { return c::status_of(log->log.truncate_prefix({new_start})); });

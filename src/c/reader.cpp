@@ -225,6 +225,10 @@ VARVE_C_EXPORT uint64_t varve_reader_offset(const varve_reader* reader) {
   return reader == nullptr ? 0 : reader->reader.next_offset().value;
 }
 
+VARVE_C_EXPORT int varve_reader_at_end(const varve_reader* reader) {
+  return reader != nullptr && reader->reader.at_end() ? 1 : 0;
+}
+
 VARVE_C_EXPORT int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready,
                                       void* context, varve_watch** watch) {
   if (watch != nullptr) *watch = nullptr;

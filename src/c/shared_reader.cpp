@@ -54,6 +54,11 @@ VARVE_C_EXPORT int varve_shared_reader_done(varve_shared_reader* reader, uint64_
   return c::shielded([&] { return c::status_of(reader->reader.done({offset})); });
 }
 
+VARVE_C_EXPORT int varve_shared_reader_skip_to(varve_shared_reader* reader, uint64_t offset) {
+  if (reader == nullptr) return c::fail_null(__func__, "reader");
+  return c::shielded([&] { return c::status_of(reader->reader.skip_to({offset})); });
+}
+
 VARVE_C_EXPORT void varve_shared_reader_stop(varve_shared_reader* reader) {
   if (reader != nullptr) reader->reader.stop();
 }

@@ -1,4 +1,5 @@
 // Subscriptions of the C API.
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -43,9 +44,11 @@ VARVE_C_EXPORT int varve_subscribe(const varve_log* log, uint64_t from, uint32_t
   if (log == nullptr || handle == nullptr || subscription == nullptr)
     return c::fail_null(__func__, "log, handle and subscription");
   return c::shielded([&]() -> int {
-    const auto visible = c::visible_of(flags);
+    constexpr uint32_t no_pin = VARVE_SUBSCRIBE_NO_PIN;
+    const auto visible = c::visible_of(flags & ~no_pin);
     if (!visible) return c::fail(visible.error());
-    const varve::SubscribeOptions options{.visible = *visible};
+    varve::SubscribeOptions options{.visible = *visible};
+    if ((flags & no_pin) != 0) options.pin = false;
     auto made = std::make_unique<varve_subscription>();
     const c::StartGate gate;
     const varve::RecordHandler apply = c::adapt(handle, context, gate);
@@ -66,6 +69,20 @@ VARVE_C_EXPORT int varve_subscription_status(const varve_subscription* subscript
     const int status = c::status_of(subscription->running->status());
     return status == VARVE_OK ? VARVE_END : status;
   });
+}
+
+VARVE_C_EXPORT int varve_subscription_wait(const varve_subscription* subscription,
+                                           int64_t timeout_ms) {
+  using std::chrono::milliseconds;
+  if (subscription == nullptr) return c::fail_null(__func__, "subscription");
+  const int waited = c::shielded([&]() -> int {
+    // No subscription gets that far, so only its end or the timeout ends the wait.
+    const auto ended = subscription->running->wait(
+        varve::offset_max, timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
+    return !ended && ended.error() == varve::Errc::invalid_argument ? c::fail(ended.error())
+                                                                    : VARVE_OK;
+  });
+  return waited == VARVE_OK ? varve_subscription_status(subscription) : waited;
 }
 
 VARVE_C_EXPORT void varve_subscription_close(varve_subscription* subscription) {

@@ -18,6 +18,7 @@
 #include "commands.hpp"
 #include "record_input.hpp"
 #include "terminal.hpp"
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
@@ -232,12 +233,19 @@ Exit run(const AppendCommand& command) {
   if (const auto set = set_size_limits(command, options); !set) return fail(set.error());
   options.compression = command.compression;
   options.cipher = command.cipher;
+  options.keep_encryption = !command.encrypt;
   options.file_mode = command.file_mode;
   options.open_timeout = command.open_timeout;
   if (does_own_chores(command)) options.background = Background::manual;
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail(log.error());
   complain_of_torn(log->recovery());
+  // Neither lock out the log's other writers, nor store in plain text what came with a key.
+  if (command.cipher && command.cipher->encrypts_new_data() && !detail::encrypts_appends(*log))
+    return fail({Errc::invalid_argument,
+                 command.directory.string() +
+                     " is not encrypted; leave out --key-file, or add --encrypt to encrypt it "
+                     "from now on"});
   return Appender(*log, command).run();
 }
 

@@ -63,18 +63,25 @@ Result<void> restore_and_truncate(const std::filesystem::path& to, Offset end,
   return {};
 }
 
+// Makes `folder` in TO, which must be empty. Of two commands at once, only one succeeds.
+Result<void> make_only_entry(const std::filesystem::path& folder, const CopyCommand& command) {
+  const auto target = open_restore_target(command.to, command.file_mode);
+  if (!target) return target.error();
+  const auto lock = (*target)->lock();
+  if (!lock.has_value()) return lock.error();
+  if (auto empty = detail::check_empty(**target); !empty) return empty;
+  const auto made = open_restore_target(folder, command.file_mode);
+  return made ? Result<void>() : made.error();
+}
+
 // The whole backup is restored to a folder in TO, which keeps writers from creating a log in TO, and
 // is truncated there. TO then gets links to the result, and its manifest last. So an interrupted run
 // never leaves a log with the unwanted records.
 Result<SnapshotReport> restore_before(Offset end, const CopyCommand& command,
                                       const Progress& progress) {
-  const auto target = open_file_storage(command.to, /*create=*/true, command.file_mode);
-  if (!target) return target.error();
   std::filesystem::path whole = command.to / "restoring";
+  if (const auto made = make_only_entry(whole, command); !made) return made.error();
   std::error_code error;
-  if (!std::filesystem::create_directory(whole, command.to, error))
-    return Error(error ? error : std::make_error_code(std::errc::file_exists),
-                 whole.string() + ": create");
   const auto link = [&]() -> Result<SnapshotReport> {
     const std::filesystem::path hidden = command.to / ".restoring";  // so that TO counts as empty
     std::filesystem::rename(whole, hidden, error);
@@ -97,7 +104,7 @@ Result<SnapshotReport> restore_before(Offset end, const CopyCommand& command,
 Exit run_restore_until(const CopyCommand& command) {
   const Result<Log> backup = Log::open(command.from, looking(command.cipher));
   if (!backup) return fail(backup.error());
-  const Result<OffsetRange> left_out = plan_truncation(*backup, *command.until);
+  const Result<OffsetRange> left_out = plan_truncation(*backup, *command.until, command.by);
   if (!left_out) return fail(left_out.error());
   if (const auto target = open_file_storage(command.to, /*create=*/false))
     if (const auto empty = detail::check_empty(**target); !empty) return fail(empty.error());

@@ -39,6 +39,7 @@ Options looking(std::shared_ptr<const Cipher> cipher) {
   Options options;
   options.access = Access::read_only;
   options.cipher = std::move(cipher);
+  options.keep_encryption = true;
   options.create = false;
   options.codecs = all_codecs();
   return options;

@@ -34,17 +34,20 @@ struct AppendCommand {
   std::optional<std::uint32_t> file_mode{};
   std::chrono::milliseconds open_timeout{0};
   std::shared_ptr<const Cipher> cipher{};
+  bool encrypt = false;  // also a log that is in plain text so far
 };
 
 struct ReadCommand {
   std::filesystem::path directory{};
   Place from = Start{};
   std::optional<Place> until{};
+  TimeKind by = TimeKind::timestamp;
   std::optional<std::uint64_t> max{};
   bool follow = false;
   bool newest_first = false;
   bool uncommitted = false;
   OutputFormat output{};
+  bool append_times = false;  // before each line of text
   std::shared_ptr<const Cipher> cipher{};
 };
 
@@ -59,6 +62,7 @@ struct TrimCommand {
   std::filesystem::path directory{};
   std::optional<Place> before{};              // not Start or End; either this
   std::optional<std::uint64_t> keep_bytes{};  // or that
+  TimeKind by = TimeKind::timestamp;
   bool ignore_pins = false;
   bool dry_run = false;
   bool json = false;
@@ -68,6 +72,7 @@ struct TrimCommand {
 struct TruncateCommand {
   std::filesystem::path directory{};
   std::optional<Place> from{};  // the first record that goes
+  TimeKind by = TimeKind::append_time;
   bool dry_run = false;
   bool json = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -98,6 +103,7 @@ struct CopyCommand {
   bool full_speed = false;  // backup: as fast as can be
   std::optional<std::uint32_t> file_mode{};
   std::optional<Place> until{};            // restore: the first record that is left out
+  TimeKind by = TimeKind::append_time;     // restore
   bool dry_run = false;                    // restore, with `until`
   std::shared_ptr<const Cipher> cipher{};  // restore
 };

@@ -1,5 +1,6 @@
 #include "common_flags.hpp"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <ctime>
@@ -27,6 +28,13 @@ Result<Place> unless_local_time_differs(std::string_view text, Timestamp time) {
       text, fmt::format("has no time zone, and this machine is not in UTC; write a date with "
                         "{} after it for local time, or with UTC",
                         zone.data()));
+}
+
+Result<TimeKind> parse_time_kind(std::string_view text) {
+  const std::string word = normalized(text);
+  if (word == "timestamp") return TimeKind::timestamp;
+  if (word == "append-time") return TimeKind::append_time;
+  return bad_value(text, "is not append-time or timestamp");
 }
 
 }  // namespace
@@ -86,8 +94,32 @@ Result<Place> read_place_to_delete(std::string_view text) {
   return unless_local_time_differs(text, std::get<Timestamp>(parsed->place));
 }
 
-void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {
-  command.option("--key-file", "FILE", cipher, load_cipher, "The keys of encrypted data");
+Result<Place> read_place_after(std::string_view text) {
+  const Result<Place> place = read_place_to_delete(text);
+  if (!place) return place.error();
+  if (const auto* offset = std::get_if<Offset>(&*place))
+    return Place(std::min(*offset, offset_max) + 1);
+  const auto* const time = std::get_if<Timestamp>(&*place);
+  if (time == nullptr)
+    return bad_value(text, "is not accepted here; give an offset or a time, or use --from");
+  const std::string word = normalized(text);
+  if (word.ends_with("today") || word.ends_with("yesterday") ||
+      parse_time(text, *time).value_or(ParsedTime{}).is_date)
+    return bad_value(
+        text, "is a whole day; add a time of day, or give --from with the first day to delete");
+  return Place(std::min(*time, Timestamp::max() - Timestamp::duration(1)) + Timestamp::duration(1));
+}
+
+Flag add_time_kind(Command& command, TimeKind& kind) {
+  return command.option(
+      "--by", "append-time|timestamp", kind, parse_time_kind,
+      fmt::format("Whether a time is when a record was appended, or its timestamp, which the "
+                  "application can set (default: {})",
+                  kind == TimeKind::timestamp ? "timestamp" : "append-time"));
+}
+
+Flag add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {
+  return command.option("--key-file", "FILE", cipher, load_cipher, "The keys of encrypted data");
 }
 
 }  // namespace varve::cli

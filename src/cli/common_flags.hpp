@@ -27,6 +27,12 @@ Result<Place> read_place(std::string_view text);
 // The same for a command that deletes. A date needs its zone too, and "-1M" is refused.
 Result<Place> read_place_to_delete(std::string_view text);
 
-void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher);
+// The position after an offset or a time. Refuses a day, which does not say whether it is included.
+Result<Place> read_place_after(std::string_view text);
+
+// --by. The present value of `kind` is the default.
+Flag add_time_kind(Command& command, TimeKind& kind);
+
+Flag add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher);
 
 }  // namespace varve::cli

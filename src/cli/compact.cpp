@@ -10,6 +10,7 @@
 #include "deletion.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
@@ -50,10 +51,9 @@ std::string why_incomplete(const Log& log, const CompactionReport& report) {
       !log.recovery().lost.empty())
     return {};
   return fmt::format(
-      "note: offsets [{}, {}) are in the active segment, which is not compacted; {} "
+      "note: offsets [{}, {}) are in the active segment, which is not compacted; add --all "
       "to include them",
-      active.value, log.end_offset().value,
-      report.dry_run ? "use --all instead of --dry-run" : "add --all");
+      active.value, log.end_offset().value);
 }
 
 }  // namespace
@@ -61,10 +61,8 @@ std::string why_incomplete(const Log& log, const CompactionReport& report) {
 Exit run(const CompactCommand& command) {
   if (const auto allowed = refuse_broker_folder(command.directory); !allowed && !command.dry_run)
     return fail(allowed.error());
-  Options options{.create = false};
-  options.access = command.dry_run ? Access::read_only : Access::read_write;
-  options.codecs = all_codecs();
-  options.cipher = command.cipher;
+  Options options = looking(command.cipher);
+  if (!command.dry_run) options.access = Access::read_write;
   options.background = Background::manual;  // what is done here is all that is to be done
   Compaction& compaction = options.compaction.emplace();
   if (command.key_map_bytes) compaction.key_map_bytes = *command.key_map_bytes;
@@ -80,23 +78,23 @@ Exit run(const CompactCommand& command) {
                        "tombstones after {}; records without a key stay",
                        command.all ? "all" : "the sealed", command.directory.string(),
                        in_words(compaction.delete_retention)));
-  if (command.all && command.dry_run)
-    complain("a dry run does not seal the active segment, so the real run may delete more");
   if (command.all && !command.dry_run)
     if (const Result<Offset> rolled = log->roll(); !rolled) return fail(rolled.error());
   const Result<CompactionReport> report = [&] {
     ProgressLine progress("compacting");
-    return log->compact({command.dry_run, [&](std::uint64_t done, std::uint64_t total) {
-                           progress.update(done, total);
-                         }});
+    const Progress update = [&](std::uint64_t done, std::uint64_t total) {
+      progress.update(done, total);
+    };
+    if (command.all && command.dry_run) return detail::preview_full_compaction(*log, update);
+    return log->compact({command.dry_run, update});
   }();
   if (!report) return fail(report.error());
   Output output;
   if (command.json)
     output.line(json_of(*report).dump());
   else
-    print(*report, sealed_end(*log), output);
-  if (const std::string why = why_incomplete(*log, *report); !why.empty()) {
+    print(*report, command.all ? log->end_offset() : sealed_end(*log), output);
+  if (const std::string why = why_incomplete(*log, *report); !why.empty() && !command.all) {
     output.flush();
     complain(why);
   }

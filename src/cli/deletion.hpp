@@ -16,7 +16,10 @@ Flag add_dry_run(Command& command, bool& dry_run);
 // Prints one line of the plan, such as "delete topic 'a'". Call it before anything is changed.
 void announce(bool dry_run, std::string_view step);
 
-// "offset 42", "the last 10 records", "the end", or a time.
-std::string in_words(const Place& place);
+// "offset 42", "the last 10 offsets", "the end", or a time. `unit` is what the command counts for -N.
+std::string in_words(const Place& place, std::string_view unit = "offset");
+
+// Whether `time` is too far ahead of this machine's clock to be the present on another.
+bool is_in_future(Timestamp time);
 
 }  // namespace varve::cli

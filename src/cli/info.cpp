@@ -13,6 +13,7 @@
 #include "segments.hpp"
 #include "terminal.hpp"
 #include "varve/detail/base/error_facts.hpp"
+#include "varve/file_storage.hpp"
 #include "varve/log.hpp"
 #include "varve/values.hpp"
 
@@ -45,6 +46,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const Result<
   Json pins_json = Json::array();
   for (const NamedPin& pin : pins) pins_json.push_back(json_of(pin, log));
   const std::vector<SegmentInfo> segments = log.segments();
+  const std::string risk = file_system_risk(directory);
   const Json json = {{"directory", json_of(directory)},
                      {"start_offset", log.start_offset().value},
                      {"end_offset", log.end_offset().value},
@@ -58,6 +60,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const Result<
                      {"pins", pins_json},
                      {"values", json_of_values(values)},
                      {"keys", json_of(keys)},
+                     {"file_system_risk", risk.empty() ? Json() : Json(risk)},
                      {"checkpoint", json_of(checkpoint_of(log))}};
   output.line(json.dump());
 }
@@ -119,6 +122,8 @@ Exit run_info(const LookCommand& command) {
     print_json(*log, shown, values, *keys, command.directory.string(), output);
   else
     print_text(*log, shown, values, *keys, output);
+  if (const std::string risk = file_system_risk(command.directory); !command.json && !risk.empty())
+    output.line("unsafe    " + risk);
   if (!pins) return output.finish(fail(pins.error()));
   if (!values && (command.cipher || !lacks_key(values))) return output.finish(fail(values.error()));
   return output.finish(log->recovery().lost.empty() ? Exit::ok : Exit::corrupt);

@@ -1,5 +1,4 @@
 // Flags and help of the commands that work on a log directory.
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -30,18 +29,6 @@ Result<Place> read_trim_place(std::string_view text) {
   return place;
 }
 
-// Returns the place that follows an offset or a time.
-Result<Place> read_place_after(std::string_view text) {
-  const Result<Place> place = read_place_to_delete(text);
-  if (!place) return place.error();
-  if (const auto* offset = std::get_if<Offset>(&*place))
-    return Place(std::min(*offset, offset_max) + 1);
-  if (const auto* time = std::get_if<Timestamp>(&*place))
-    return Place(std::min(*time, Timestamp::max() - Timestamp::duration(1)) +
-                 Timestamp::duration(1));
-  return bad_value(text, "is not accepted here; give an offset or a time, or use --from");
-}
-
 void add_append(Command& varve) {
   Command& command = varve.add_command(
       "append", "Append each line of standard input as a record, and print its offset");
@@ -65,7 +52,11 @@ void add_append(Command& varve) {
   command.option("--open-timeout", "DURATION", append.open_timeout,
                  duration_between({}, std::chrono::hours(24)),
                  "Wait this long for other writers to finish, in turn (default: fail at once)");
-  add_key_file(command, append.cipher);
+  const Flag key_file = add_key_file(command, append.cipher);
+  command
+      .flag("--encrypt", append.encrypt,
+            "Begin to encrypt an existing log. Its other writers then need the key too")
+      .needs(key_file);
   command.on_run([&append] { return run(append); });
 }
 
@@ -76,18 +67,23 @@ void add_read(Command& varve) {
   command.option("--from", "POSITION", read.from, read_place,
                  "First record to print (default: start)");
   command.option("--until", "POSITION", read.until, read_place, "Stop before this record");
+  add_time_kind(command, read.by);
   command.option("--max", "N", read.max, count_between(0, UINT64_MAX), "Stop after N records");
   const Flag follow = command.flag("-f,--follow", read.follow,
                                    "Wait for new records at the end, until interrupted");
   command
       .flag("--uncommitted", read.uncommitted,
-            "Also print a replica's records that it does not know to be committed")
+            "Also print records that wait for their sync, or for a replica's commit")
       .excludes(follow);
   command
       .flag("--newest-first", read.newest_first,
             "Print the same records in reverse order; --max then counts from the newest")
       .excludes(follow);
-  add_output_format(command, read.output);
+  const Flag json = add_output_format(command, read.output).first;
+  command
+      .flag("--append-times", read.append_times,
+            "Print the append time and a tab before each record")
+      .excludes(json);
   command.footer(
       "POSITION is an offset, start, end, -N for the last N records, or a time such as "
       "'2024-02-29 12:30 UTC' or '2h ago'. A time means the first record at or after it.\n\n"
@@ -169,6 +165,7 @@ void add_truncate(Command& varve) {
       .option("--from", "POSITION", truncate.from, read_trim_place,
               "Delete the records from this offset or time on; -N deletes the last N records")
       .excludes(after);
+  add_time_kind(command, truncate.by);
   add_dry_run(command, truncate.dry_run);
   add_json(command, truncate.json);
   command.footer(
@@ -193,6 +190,7 @@ void add_trim(Command& varve) {
       .option("--keep-bytes", "SIZE", trim.keep_bytes, size_between(1, UINT64_MAX),
               "Delete the oldest segments, but keep at least this much data")
       .excludes(before);
+  add_time_kind(command, trim.by).needs(before);
   command.flag("--ignore-pins", trim.ignore_pins, "Also delete records that a named pin protects");
   add_dry_run(command, trim.dry_run);
   add_json(command, trim.json);
@@ -262,6 +260,7 @@ void add_restore(Command& varve) {
   const Flag until = command.option(
       "--until", "POSITION", copy.until, read_trim_place,
       "Restore only the records before this offset or time; -N leaves out the last N records");
+  add_time_kind(command, copy.by).needs(until);
   add_dry_run(command, copy.dry_run).needs(until);
   add_key_file(command, copy.cipher);
   on_restore(command, copy);

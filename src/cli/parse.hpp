@@ -92,6 +92,9 @@ struct Last {
 };
 using Place = std::variant<Start, End, Offset, Timestamp, Last>;
 
+// Which time of a record a Timestamp in a Place refers to.
+enum class TimeKind { timestamp, append_time };
+
 struct ParsedPlace {
   Place place{};
   bool assumed_utc = false;  // as in ParsedTime

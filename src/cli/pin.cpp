@@ -26,7 +26,9 @@ struct PinSettings {
   std::filesystem::path directory{};
   std::string name{};
   Place position = Start{};
+  TimeKind by = TimeKind::timestamp;
   PinOptions options{};
+  std::shared_ptr<const Cipher> cipher{};
   bool json = false;
   bool dry_run = false;
 };
@@ -48,7 +50,7 @@ Exit list_pins(const PinSettings& settings) {
 
 // Opens the log for a change of the pin. A mistyped name must not pass for a success.
 Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_writer = true) {
-  Options options = looking();
+  Options options = looking(settings.cipher);
   as_writer = as_writer && !settings.dry_run;
   if (as_writer) options.access = Access::read_write;
   Result<Log> log = Log::open(settings.directory, options);
@@ -83,17 +85,13 @@ struct PinChange {
 void announce_pin(const PinSettings& settings, Offset offset) {
   std::string plan =
       fmt::format("set pin '{}' to {}; it does not protect the records before offset {}",
-                  settings.name, in_words(settings.position), offset.value);
+                  settings.name, in_words(settings.position, "record"), offset.value);
   if (const auto expiry = settings.options.expire_after; expiry && expiry->count() > 0)
     plan += ", or any if it is not moved for " + in_words(*expiry);
   announce(settings.dry_run, plan);
 }
 
-Exit preview_pin(const PinSettings& settings, const Log& log, Offset offset) {
-  if (offset < log.start_offset() || offset > log.end_offset())
-    return fail({Errc::offset_out_of_range,
-                 fmt::format("cannot pin offset {}; give one from {} to {}", offset.value,
-                             log.start_offset().value, log.end_offset().value)});
+Exit preview_pin(const PinSettings& settings, Offset offset) {
   const Json json = {{"name", json_of(std::string_view(settings.name))},
                      {"offset", offset.value},
                      {"dry_run", true}};
@@ -107,10 +105,10 @@ Exit set_pin(const PinSettings& settings, bool must_exist) {
   PinChange change(settings, must_exist);
   Result<Log>& log = change.log;
   if (!log) return fail(log.error());
-  const Result<Offset> offset = offset_of(*log, settings.position);
+  const Result<Offset> offset = offset_to_change(*log, settings.position, settings.by, Change::pin);
   if (!offset) return fail(offset.error());
   announce_pin(settings, *offset);
-  if (settings.dry_run) return preview_pin(settings, *log, *offset);
+  if (settings.dry_run) return preview_pin(settings, *offset);
   // The next commit of an open reader would undo the move.
   const auto storage = open_file_storage(settings.directory, /*create=*/false);
   const auto unused = storage ? (*storage)->lock_reader(settings.name) : storage.error();
@@ -147,8 +145,10 @@ void add_set_pin(Command& command, bool must_exist) {
   command.option("--expire-after", "DURATION", settings.options.expire_after,
                  parse_duration_with_unit,
                  "Let retention ignore the pin if it is not moved for this long; 0 means never");
+  add_time_kind(command, settings.by);
   add_dry_run(command, settings.dry_run);
   add_json(command, settings.json);
+  add_key_file(command, settings.cipher);
   command.on_run([&settings, must_exist] { return set_pin(settings, must_exist); });
 }
 

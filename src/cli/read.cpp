@@ -32,6 +32,7 @@ class Printer {
   enum class Next { go_on, stop };
 
   Next print(const RecordView& record);
+  const std::string& append_time_of(const RecordView& record);
   Next meet(const Error& error);
   void complain_of_lost();
   void report_uncommitted();
@@ -52,13 +53,15 @@ class Printer {
   Output output_{};
   std::unique_ptr<StopSignals> stop_{};
   std::string line_{};
+  std::optional<Timestamp> append_time_{};  // that append_time_text_ has
+  std::string append_time_text_{};
   std::uint64_t printed_ = 0;
   std::string last_damage_{};
   Exit exit_ = Exit::ok;
 };
 
 Visible visible_to(const ReadCommand& command) {
-  return command.uncommitted ? Visible::appended : Visible::committed;
+  return command.uncommitted ? Visible::appended : Visible::acknowledged;
 }
 
 // Reads up to the end that the log has now, unless it is followed: a writer may be faster than us.
@@ -67,9 +70,9 @@ std::optional<Offset> until_offset(const Log& log, Offset from, const ReadComman
   if (!command.follow && from <= log.end_offset()) until = log.end_offset();
   // A time is compared record by record. Any other position fails only where reading does.
   if (command.until && !std::holds_alternative<Timestamp>(*command.until))
-    until = std::min(until.value_or(offset_max),
-                     offset_of(log, *command.until, Counting::estimate, visible_to(command))
-                         .value_or(offset_max));
+    until = std::min(until.value_or(offset_max), offset_of(log, *command.until, Counting::estimate,
+                                                           visible_to(command), command.by)
+                                                     .value_or(offset_max));
   return until;
 }
 
@@ -85,8 +88,8 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
                     offset_of(log, End{}, Counting::exact, visible_to(command)).value());
     const auto floor =
         std::holds_alternative<Start>(command.from) ? std::nullopt : std::optional(from);
-    reader_ =
-        log.reader(*std::exchange(until_offset_, std::nullopt), {floor, visible_to(command), true});
+    const Offset top = std::max(*std::exchange(until_offset_, std::nullopt), from);
+    reader_ = log.reader(top, {floor, visible_to(command), true});
     return;
   }
   if (const auto* time = std::get_if<Timestamp>(&command.from)) from_time_ = *time;
@@ -112,19 +115,31 @@ Exit Printer::run() {
 }
 
 Printer::Next Printer::print(const RecordView& record) {
-  if (until_time_ && record.timestamp >= *until_time_) return Next::stop;
+  const Timestamp time = time_of(record, command_.by);
+  if (until_time_ && time >= *until_time_) return Next::stop;
   // Where none was there yet the reader began at the end, and what comes next may be earlier.
-  if (from_time_ && record.timestamp < *from_time_) return Next::go_on;
+  if (from_time_ && time < *from_time_) return Next::go_on;
   from_time_.reset();
   if (command_.output.json) {
     line_ = '{';
     json_form::write_fields(line_, record);
-    line_ += '}';
+    line_.append(R"(,"append_time":)").append(append_time_of(record)) += '}';
   } else {
     format_record_line(command_.output, record.key, record.value, line_);
+    if (command_.append_times) line_.insert(0, append_time_of(record) + '\t');
   }
   if (!output_.line(line_)) return Next::stop;
   return ++printed_ == command_.max ? Next::stop : Next::go_on;
+}
+
+// Neighbours mostly share it.
+const std::string& Printer::append_time_of(const RecordView& record) {
+  if (std::exchange(append_time_, record.append_time) == record.append_time)
+    return append_time_text_;
+  const std::optional<std::string> date = format_rfc3339(record.append_time);
+  append_time_text_ = date.value_or(std::to_string(record.append_time.time_since_epoch().count()));
+  if (date && command_.output.json) append_time_text_ = '"' + *date + '"';
+  return append_time_text_;
 }
 
 // After damage the reader goes on with what is left; anything else ends the reading.
@@ -171,23 +186,25 @@ Printer::Next Printer::wait_for_more() {
 }
 
 // The first record of that time or a later one among those that can be read.
-Offset find_readable(const Log& log, Timestamp time, Offset from) {
+Offset find_readable(const Log& log, Timestamp time, TimeKind by, Offset from) {
   Reader reader = log.reader(from);
   for (Offset before{};; before = reader.next_offset()) {
     for (const RecordView& record : reader)
-      if (record.timestamp >= time) return record.offset;
+      if (time_of(record, by) >= time) return record.offset;
     if (reader.status() || reader.next_offset() <= before) return reader.next_offset();
   }
 }
 
 // Reports an error, and raises `exit`. Nullopt: reading cannot go on.
-std::optional<Offset> resolve(const Log& log, const Place& place, Visible visible, Exit& exit) {
-  const Result<Offset> found = offset_of(log, place, Counting::estimate, visible);
+std::optional<Offset> resolve(const Log& log, const Place& place, const ReadCommand& command,
+                              Exit& exit) {
+  const Result<Offset> found =
+      offset_of(log, place, Counting::estimate, visible_to(command), command.by);
   if (found) return *found;
   exit = worse(exit, fail(found.error()));
   const auto* const time = std::get_if<Timestamp>(&place);
   if (time == nullptr || found.error() != Errc::corrupt) return std::nullopt;
-  return find_readable(log, *time, log.start_offset());
+  return find_readable(log, *time, command.by, log.start_offset());
 }
 
 }  // namespace
@@ -196,15 +213,16 @@ Exit run(const ReadCommand& given) {
   const Result<Log> log = Log::open(given.directory, looking(given.cipher));
   if (!log) return fail(log.error());
   Exit exit = Exit::ok;
-  const std::optional<Offset> from = resolve(*log, given.from, visible_to(given), exit);
+  const std::optional<Offset> from = resolve(*log, given.from, given, exit);
   if (!from) return exit;
   ReadCommand command = given;
   if (command.newest_first && command.until) {  // where it begins, so it must be known first
-    const std::optional<Offset> until = resolve(*log, *given.until, visible_to(given), exit);
+    const std::optional<Offset> until = resolve(*log, *given.until, given, exit);
     if (!until) return exit;
     // Timestamps need not be in order, and only those from `from` on count.
     const auto* const time = std::get_if<Timestamp>(&*given.until);
-    command.until = time != nullptr && *until < *from ? find_readable(*log, *time, *from) : *until;
+    command.until =
+        time != nullptr && *until < *from ? find_readable(*log, *time, given.by, *from) : *until;
   }
   return worse(exit, Printer(*log, *from, command).run());
 }

@@ -62,7 +62,7 @@ Result<Offset> start_keeping(const Log& log, const TrimCommand& command) {
 
 Result<Offset> new_start(const Log& log, const TrimCommand& command) {
   if (command.keep_bytes) return start_keeping(log, command);
-  return offset_of(log, *command.before);
+  return offset_to_change(log, *command.before, command.by, Change::trim);
 }
 
 // Opening refuses to write to a replica. Who only reads it is not told so, but by what asks others.
@@ -111,13 +111,16 @@ Trimmed expected(const Log& log, Offset start) {
   return trimmed;
 }
 
-void announce_trim(const TrimCommand& command, OffsetRange deleted, Offset end) {
+void announce_trim(const TrimCommand& command, const Log& log, OffsetRange deleted) {
   const std::string kept =
-      command.before ? in_words(*command.before)
+      command.before ? in_words(*command.before, "record")
                      : "the segments with the last " + counted(*command.keep_bytes, "byte");
   announce(command.dry_run,
            fmt::format("delete the records of {} before {}: {} of {}", command.directory.string(),
-                       kept, deleted.end - deleted.begin, counted(end - deleted.begin, "offset")));
+                       kept, deleted.end - deleted.begin,
+                       counted(log.end_offset() - deleted.begin, "offset")));
+  if (deleted.empty())
+    announce(command.dry_run, "delete nothing: " + data_in_words(log, command.by));
 }
 
 void print(const Trimmed& trimmed, const TrimCommand& command, Output& output) {
@@ -153,10 +156,6 @@ Exit run(const TrimCommand& command) {
   if (const auto own = check_own(*log); !own) return fail(own.error());
   const Result<Offset> start = new_start(*log, command);
   if (!start) return fail(start.error());
-  if (*start > log->end_offset())
-    return fail({Errc::offset_out_of_range,
-                 fmt::format("--before {}: the log ends at {}; give an offset up to that",
-                             start->value, log->end_offset().value)});
   if (!log->recovery().lost.empty())  // of a dry run: the real one was refused
     return fail({Errc::corrupt, to_text(log->recovery().lost.front())});
   if (const auto allowed = check_checkpoint_allows(*log, *start); !allowed)
@@ -164,7 +163,7 @@ Exit run(const TrimCommand& command) {
   if (!command.ignore_pins)
     if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
   Trimmed trimmed = expected(*log, *start);
-  announce_trim(command, trimmed.offsets, log->end_offset());
+  announce_trim(command, *log, trimmed.offsets);
   Result<void> done;
   if (!command.dry_run) {
     done = log->truncate_prefix(*start);

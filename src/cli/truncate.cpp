@@ -19,27 +19,31 @@
 namespace varve::cli {
 namespace {
 
-// Timestamps need not be in order, and one from the future must not take older records with it.
-Result<void> check_none_older(const Log& log, Offset from, Timestamp time) {
-  Reader reader = log.reader(log.end_offset(), {.until = from, .newest_first = true});
-  for (const RecordView& record : reader) {
-    if (record.timestamp >= time) continue;
-    return Error(
-        Errc::invalid_argument,
-        fmt::format("the time is ambiguous: the record at offset {} is later, but the one at {} is "
-                    "earlier; look at them with 'varve read --json', and give an offset",
-                    from.value, record.offset.value));
-  }
-  return reader.status();
-}
-
 // The records are only shown, so damage or a missing key does not stop their deletion.
 std::string times_of(const Log& log, OffsetRange offsets) {
-  Reader oldest = log.reader(offsets.begin, {.until = offsets.end});
-  Reader newest = log.reader(offsets.end, {.until = offsets.begin, .newest_first = true});
-  if (!oldest.advance() || !newest.advance()) return "";
-  return fmt::format(", with timestamps from {} to {}", to_text(oldest.record().timestamp),
-                     to_text(newest.record().timestamp));
+  const std::string timestamps = times_in_words(log, offsets, TimeKind::timestamp);
+  if (timestamps.empty()) return "";
+  return fmt::format(", with {} and {}", timestamps,
+                     times_in_words(log, offsets, TimeKind::append_time));
+}
+
+// The first offset after `from`, or before it, at which an append is known to end.
+Offset next_batch_end(const Log& log, Offset from, bool newest_first) {
+  Reader reader = log.reader(from, {.visible = Visible::committed, .newest_first = newest_first});
+  while (reader.advance() && !reader.at_batch_end()) continue;
+  return reader.next_offset();
+}
+
+// Small appends are stored together without their ends, so the log cannot tell them from a batch.
+void announce_split(const Log& log, Offset new_end, bool dry_run) {
+  if (new_end <= log.start_offset()) return;
+  const Offset end = next_batch_end(log, new_end - 1, /*newest_first=*/false);
+  const Offset begin = next_batch_end(log, new_end, /*newest_first=*/true);
+  if (begin < new_end && new_end < end)
+    announce(dry_run,
+             fmt::format("split the offsets [{0}, {1}), which are stored together and may be one "
+                         "atomic batch; give offset {0} or {1} to keep none of them or all",
+                         begin.value, end.value));
 }
 
 Result<void> check_checkpoint_stays(const Log& log, Offset new_end) {
@@ -64,15 +68,20 @@ Result<void> truncate_and_close(Log& log, Offset new_end) {
 
 }  // namespace
 
-Result<OffsetRange> plan_truncation(const Log& log, const Place& from) {
+Result<OffsetRange> plan_truncation(const Log& log, const Place& from, TimeKind by) {
   if (!log.recovery().lost.empty())  // of a read-only log: a writer was refused
     return Error(Errc::corrupt, to_text(log.recovery().lost.front()));
-  const Result<Offset> begin = offset_of(log, from);
+  const Result<Offset> begin = offset_to_change(log, from, by, Change::go_back);
+  // If a checkpoint has replaced the records there, that is the reason to give.
+  if (!begin && begin.error() == Errc::offset_out_of_range && log.start_offset() > Offset{}) {
+    const Offset end =
+        offset_of(log, from, Counting::exact, Visible::committed, by).value_or(offset_max);
+    if (const auto stays = check_checkpoint_stays(log, end); !stays)
+      return Error(Errc::invalid_argument, stays.error().context() + "; " + data_in_words(log, by));
+  }
   if (!begin) return begin.error();
   Result<void> allowed = check_checkpoint_stays(log, *begin);
   if (allowed) allowed = detail::check_truncate_suffix(log, *begin);
-  if (const auto* time = std::get_if<Timestamp>(&from); time != nullptr && allowed)
-    allowed = check_none_older(log, *begin, *time);
   if (!allowed) return allowed.error();
   return OffsetRange{*begin, log.end_offset()};
 }
@@ -84,6 +93,7 @@ Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std:
   announce(dry_run, fmt::format("{} from offset {} on: {} of {}{}", action, deleted.begin.value,
                                 deleted.size(), counted(deleted.end - log.start_offset(), "offset"),
                                 times_of(log, deleted)));
+  announce_split(log, deleted.begin, dry_run);
   for (const NamedPin& pin : *pins)
     if (pin.offset > deleted.begin)
       announce(dry_run, fmt::format("move the pin or reader '{}' from offset {} back to {}",
@@ -105,7 +115,7 @@ Exit run(const TruncateCommand& command) {
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail_to_free(log.error());
   if (!command.dry_run) complain_of_torn(log->recovery());
-  const Result<OffsetRange> deleted = plan_truncation(*log, *command.from);
+  const Result<OffsetRange> deleted = plan_truncation(*log, *command.from, command.by);
   if (!deleted) return fail(deleted.error());
   Result<void> done = announce_truncation(
       *log, *deleted, "delete the records of " + command.directory.string(), command.dry_run);

@@ -10,7 +10,7 @@ namespace varve::cli {
 
 // Returns the offsets from `from` to the end of the log, which may be read-only. Fails if the log
 // could not be truncated there, or if a time does not divide its records in two.
-Result<OffsetRange> plan_truncation(const Log& log, const Place& from);
+Result<OffsetRange> plan_truncation(const Log& log, const Place& from, TimeKind by);
 
 // Prints the plan, which begins with `action`, and the pins that move.
 Result<void> announce_truncation(const Log& log, OffsetRange deleted, const std::string& action,

@@ -53,6 +53,11 @@ class Reading : public std::enable_shared_from_this<Reading> {
         bytes_max_(limit_of(request_.max_bytes(), page_bytes_max, "max_bytes")),
         follows_(follows) {
     require_partition(*topic_, request_.partition());
+    if (!request_.topic_id().empty() && request_.topic_id() != stream::to_text(topic_->id))
+      throw to_failure({stream::Errc::unknown_topic_id,
+                        "the topic was deleted and created again; read the new one without "
+                        "topic_id and offset"},
+                       "topic_id");
     if (request_.offset() < 0) throw invalid("offset", "must not be negative");
     if (request_.timestamp_ms() < 0) throw invalid("timestamp_ms", "must not be negative");
     if (!v1::Edge_IsValid(request_.edge())) throw invalid("edge", "use EDGE_START or EDGE_END");
@@ -134,23 +139,26 @@ class Reading : public std::enable_shared_from_this<Reading> {
     if (call_.find_topic(Operation::read, partition_.topic)->id != topic_->id)
       throw to_failure({stream::Errc::unknown_topic_id, "the topic was deleted"}, "topic");
     if (!fetches_.accept(fetched)) return send_page();
-    const bool of_offset = fetched.status.code == stream::Errc::offset_out_of_range;
-    if (std::exchange(at_committed_, false) && of_offset) {
-      if (request_.from_case() != v1::ConsumeRequest::FROM_NOT_SET) return seek();
-      throw to_failure({fetched.status.code,
-                        fmt::format("the committed offset {} is not in the partition; commit one "
-                                    "that is, or set the position at which to continue",
-                                    offset_)},
-                       "group");
-    }
-    require_ok(fetched.status, of_offset ? "offset" : "topic");
+    if (fetched.status.code == stream::Errc::offset_out_of_range || fetched.status.damaged)
+      refuse_position(fetched.status);
+    require_ok(fetched.status, "topic");
     const bool is_intact = add_records(std::move(fetched));
     if (is_intact && !is_page_full() && offset_ < page_.end_offset() && fetches_.may_continue())
       return fetch(stream::Millis(0));
     send_page();
   }
 
+  // A committed offset takes precedence over the request's, so only a commit can move its reader.
+  [[noreturn]] void refuse_position(stream::Status status) const {
+    status.message +=
+        fmt::format("; to go on, {} {}", at_committed_ ? "call CommitOffsets with" : "read from",
+                    status.damaged ? fmt::format("offset {}", status.damaged->end.value)
+                                   : std::string("an offset that the partition has"));
+    throw to_failure(status, at_committed_ ? "group" : "offset");
+  }
+
   void send_page() {
+    page_.set_topic_id(stream::to_text(topic_->id));
     page_.set_next_offset(offset_);
     const v1::ConsumeResponse page = std::exchange(page_, {});
     // Records in an object store, or after aborted ones, take another fetch.
@@ -194,7 +202,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
   gateway::PageFetches fetches_{0};
   v1::ConsumeResponse page_;
   std::size_t page_size_ = 0;
-  bool at_committed_ = false;  // until the first fetch from a group's offset
+  bool at_committed_ = false;  // it began at a group's offset
   bool has_sent_ = false;
   bool has_retried_ = false;
 };

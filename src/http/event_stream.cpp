@@ -19,16 +19,9 @@ constexpr std::size_t exact_id_partitions_max = 128;
 constexpr std::string_view restart_advice = "start a new stream without Last-Event-ID";
 
 Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
-  Failure failure(page.status);
-  if (page.status.code != stream::Errc::offset_out_of_range) return failure;
-  if (cursor.next < page.start_offset) {
-    failure.message =
-        fmt::format("retention or a trim deleted offsets [{}, {}) before they were sent",
-                    cursor.next, page.start_offset);
-  }
-  failure.message = fmt::format("partition {}: {}", cursor.partition, failure.message);
-  failure.advise(restart_advice);
-  return failure;
+  if (page.status.code != stream::Errc::offset_out_of_range) return read_failure(page.status);
+  return outside_partition(cursor.next, {cursor.partition, page.start_offset, page.end_offset}, {},
+                           restart_advice);
 }
 
 std::string unverified_event(const stream::TopicMetadata& topic) {

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/missing_offsets.hpp"
+
 namespace varve::inline v0::http {
 namespace {
 
@@ -67,14 +69,22 @@ Failure invalid_field(std::string_view field, std::string_view why) {
           std::string(field.substr(0, 255))};
 }
 
-Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds) {
+Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds, std::string field,
+                          std::string_view advice) {
   Failure failure({stream::Errc::offset_out_of_range,
-                   fmt::format("partition {} has the offsets [{}, {}), so {} {}", bounds.partition,
-                               bounds.start, bounds.end, offset,
-                               offset < bounds.start ? "was deleted" : "is beyond its end")},
-                  "from");
+                   fmt::format("partition {}: {}", bounds.partition,
+                               common::missing_offsets(offset, bounds.start, bounds.end))},
+                  std::move(field));
   failure.bounds = bounds;
-  failure.advise("read from an offset in that range, or with from=start or from=end");
+  failure.advise(advice);
+  return failure;
+}
+
+Failure read_failure(const stream::Status& status) {
+  Failure failure(status);
+  if (status.damaged)
+    failure.advise(
+        fmt::format("to go on, read the partition with from={}", status.damaged->end.value));
   return failure;
 }
 

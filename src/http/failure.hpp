@@ -49,8 +49,12 @@ struct Failure : std::exception {
 // Status 400, with the message "FIELD WHY".
 Failure invalid_field(std::string_view field, std::string_view why);
 
-// Status 416, for the parameter `from`.
-Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds);
+// Status 416. `field` gave the position, and `advice` says how to go on.
+Failure outside_partition(std::int64_t offset, const PartitionBounds& bounds, std::string field,
+                          std::string_view advice);
+
+// The failure of a read. For damage, it advises `from` with the offset after it.
+Failure read_failure(const stream::Status& status);
 
 // Throws a Failure unless the status is ok.
 void require_ok(const stream::Status& status);

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "http/append.hpp"
+#include "http/event_stream.hpp"
 #include "http/message.hpp"
 #include "json/json_writer.hpp"
 #include "stream/admin/topic_replication.hpp"
@@ -49,18 +50,20 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
         start_(fields.integer("start_ts", 0, INT64_MAX).value_or(0)),
         end_(fields.integer("end_ts", start_, INT64_MAX).value_or(INT64_MAX)),
         left_(static_cast<std::size_t>(fields.integer("max", 1, INT32_MAX).value_or(1000))) {
-    const std::string cursor = fields.text("cursor").value_or("0:0");
-    const std::vector<std::string_view> parts = split_at(cursor, ':');
-    const std::int64_t partition = to_integer(parts.front()).value_or(-1);
-    offset_ = to_integer(parts.back()).value_or(-1);
-    if (parts.size() != 2 || partition < 0 || offset_ < 0)
-      throw invalid_field("cursor", "must be the cursor of the previous reply");
-    index_ = static_cast<std::size_t>(partition);
+    if (const auto cursor = fields.text("cursor")) resume_at(*cursor);
   }
 
   void start(const stream::TopicMetadata& topic) {
+    if (const auto read = std::exchange(tag_, tag_of(topic)); read && read != tag_)
+      throw Failure(410, "stream_ended",
+                    "the topic was deleted and created again; read the new one without a cursor",
+                    "cursor");
     const auto described = [self = shared_from_this()](Partitions all) {
       self->partitions_ = std::move(all);
+      if (self->has_position_) {
+        if (self->index_ >= self->partitions_.size()) throw bad_cursor();
+        self->check_position(self->partitions_[self->index_]);
+      }
       self->advance();
     };
     call_.send(stream::DescribePartitions{stream::partitions_of(topic), false}, described);
@@ -69,11 +72,48 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
  private:
   using Partitions = std::vector<stream::PartitionDescription>;
 
+  static Failure bad_cursor() {
+    return invalid_field("cursor", "must be the cursor of the previous reply");
+  }
+
+  // A cursor is PARTITION:OFFSET:TAG. That of a node of release 0.6 has no tag.
+  void resume_at(const std::string& cursor) {
+    std::vector<std::int64_t> numbers;
+    for (const std::string_view part : split_at(cursor, ':'))
+      numbers.push_back(to_integer(part).value_or(-1));
+    if (numbers.size() < 2 || numbers.size() > 3 || std::ranges::min(numbers) < 0)
+      throw bad_cursor();
+    index_ = static_cast<std::size_t>(numbers[0]);
+    offset_ = numbers[1];
+    if (numbers.size() == 3) tag_ = numbers[2];
+    has_position_ = true;
+  }
+
+  std::string cursor_at(std::int64_t offset) const {
+    return fmt::format(R"("{}:{}:{}")", index_, offset, tag_.value_or(0));
+  }
+
+  std::string way_to(std::int64_t offset) const {
+    return "to go on, send the cursor " + cursor_at(offset);
+  }
+
+  [[noreturn]] void refuse_position(std::int64_t start, std::int64_t end) const {
+    throw outside_partition(offset_, {partitions_[index_].id.partition, start, end}, "cursor",
+                            way_to(std::clamp(offset_, start, std::max(start, end))));
+  }
+
+  void check_position(const stream::PartitionDescription& partition) const {
+    require_ok(partition.status);
+    if (offset_ < partition.log_start_offset || offset_ > partition.high_watermark)
+      refuse_position(partition.log_start_offset, partition.high_watermark);
+  }
+
   void advance() {
     for (; index_ < partitions_.size() && start_ != end_; ++index_, offset_ = part_end_ = 0) {
       require_ok(partitions_[index_].status);
       if (offset_ < partitions_[index_].last_stable_offset)
         return offset_ < part_end_ ? read_page() : find_part();
+      has_position_ = false;
     }
     finish("null");
   }
@@ -81,16 +121,29 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   void find_part() {
     const auto found = [self = shared_from_this()](const stream::TimeRangePart& part) {
       require_ok(part.status);
-      self->offset_ = part.is_last && part.begin == part.end ? INT64_MAX : part.begin;
-      self->part_end_ = part.end;
-      self->advance();
+      if (self->has_position_ && part.begin > self->offset_) return self->check_and_enter(part);
+      self->enter(part);
     };
     call_.send(stream::FindTimeRange{partitions_[index_].id, start_, end_, offset_}, found);
   }
 
+  // The lookup passes over deleted records as it does over those outside the range.
+  void check_and_enter(const stream::TimeRangePart& part) {
+    const auto described = [self = shared_from_this(), part](const Partitions& one) {
+      self->check_position(one.at(0));
+      self->enter(part);
+    };
+    call_.send(stream::DescribePartitions{{partitions_[index_].id}, false}, described);
+  }
+
+  void enter(const stream::TimeRangePart& part) {
+    offset_ = part.is_last && part.begin == part.end ? INT64_MAX : part.begin;
+    part_end_ = part.end;
+    advance();
+  }
+
   void read_page() {
-    if (left_ == 0 || line_.size() >= reply_bytes)
-      return finish(fmt::format(R"("{}:{}")", index_, offset_));
+    if (left_ == 0 || line_.size() >= reply_bytes) return finish(cursor_at(offset_));
     PageRequest request{.from = partitions_[index_].id, .offset = offset_, .records_max = left_};
     request.end = part_end_;
     request.format = [from = start_, to = end_, parser = std::make_shared<json_form::JsonParser>()](
@@ -103,7 +156,18 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   }
 
   void add(const Page& page) {
+    // The messages before a failure are delivered first, and the next request meets it again.
+    if (!page.status.ok() && has_messages_) return finish(cursor_at(offset_));
+    if (page.status.code == stream::Errc::offset_out_of_range)
+      refuse_position(page.start_offset, page.end_offset);
+    if (const auto& damaged = page.status.damaged) {
+      Failure failure(page.status);
+      failure.advise(way_to(static_cast<std::int64_t>(damaged->end.value)));
+      throw Failure(std::move(failure));
+    }
     require_ok(page.status);
+    has_position_ = true;
+    has_messages_ = has_messages_ || !page.entries.empty();
     call_.hold_memory(page.lease.bytes());
     append_elements(line_, page);
     left_ -= page.entries.size();
@@ -125,6 +189,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   std::size_t index_ = 0;
   std::int64_t offset_ = 0;
   std::int64_t part_end_ = 0;
+  std::optional<std::int64_t> tag_;  // see tag_of()
+  bool has_position_ = false;        // `offset_` continues an earlier page of this partition
+  bool has_messages_ = false;
   std::string line_ = R"({"status":"ok","messages":[)";
 };
 

@@ -15,7 +15,7 @@ constexpr std::string_view acl_parameters =
 constexpr Route route_table[] = {
     {"POST", "/v1/topics/{topic}/records", "produce_records", produce_records, "partition,ack"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/records", "read_records", read_records,
-     "from,max,isolation,until,truncate"},
+     "from,max,isolation,until,truncate,topic_id"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/events", "tail_partition", tail_partition,
      "from,isolation,topic_id,follow"},
     {"GET", "/v1/topics/{topic}/events", "tail_topic", tail_topic,

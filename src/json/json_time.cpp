@@ -50,7 +50,7 @@ bool take_one_of(std::string_view& rest, std::string_view characters) {
   return true;
 }
 
-// ".250", rounded up, or nothing.
+// ".250", or nothing. Further digits are cut off.
 std::optional<chrono::milliseconds> take_fraction(std::string_view& rest) {
   if (!take_one_of(rest, ".")) return chrono::milliseconds(0);
   const std::string_view digits(rest.begin(), std::ranges::find_if_not(rest, is_decimal_digit));
@@ -59,8 +59,7 @@ std::optional<chrono::milliseconds> take_fraction(std::string_view& rest) {
   int milliseconds = 0;
   for (std::size_t i = 0; i < 3; ++i)
     milliseconds = 10 * milliseconds + (i < digits.size() ? digits[i] - '0' : 0);
-  const bool more = digits.size() > 3 && digits.find_first_not_of('0', 3) != std::string_view::npos;
-  return chrono::milliseconds(milliseconds + (more ? 1 : 0));
+  return chrono::milliseconds(milliseconds);
 }
 
 // How far local time is ahead of UTC.

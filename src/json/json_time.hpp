@@ -12,7 +12,7 @@
 namespace varve::inline v0::json_form {
 
 // Strict RFC 3339, "2024-02-29T12:30:00.250+01:00", or a date alone, which is its midnight in UTC.
-// Fractions of a millisecond are rounded up, so `time >= parsed` is exact for record timestamps.
+// Fractions of a millisecond are cut off.
 Result<Timestamp> parse_rfc3339(std::string_view text);
 
 // Whether the time is in the years 0 to 9999.

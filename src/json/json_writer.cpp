@@ -68,8 +68,8 @@ void write_timestamp(std::string& out, Timestamp time) {
   out += '"';
 }
 
-template <class AnyRecord>
-void write_content(std::string& out, const AnyRecord& record) {
+template <class Fields>
+void write_content(std::string& out, const Fields& record) {
   out += R"(,"key":)";
   write_data(out, record.key);
   out += R"(,"value":)";

@@ -113,14 +113,26 @@ Result<void> read_json_partition(JsonRecordView& record, const JsonValue& json) 
   return {};
 }
 
-// SQL databases write a space for the T, and strftime writes a zone without a colon.
+// SQL databases write a space for the T, strftime a zone without a colon, and PostgreSQL one
+// without minutes.
 Result<Timestamp> parse_lenient_time(std::string_view given) {
   if (Result<Timestamp> time = parse_rfc3339(given)) return time;
   std::string text(given);
   if (text.size() > 10 && text[10] == ' ') text[10] = 'T';
-  if (text.size() > 19 && text.find_last_of("+-") == text.size() - 5)
-    text.insert(text.size() - 2, ":");
+  if (const std::size_t zone = text.find_first_of("+-", 19); zone != std::string::npos) {
+    if (text.size() - zone == 3) text += "00";
+    if (text.size() - zone == 5) text.insert(zone + 3, ":");
+  }
   return parse_rfc3339(text);
+}
+
+// A fraction is cut off if the number has enough digits to tell its unit.
+std::optional<std::int64_t> whole_part(const JsonValue& json) {
+  const std::size_t point = json.text.find('.');
+  if (point == std::string_view::npos || point < 8 ||
+      json.text.find_first_of("-eE") != std::string_view::npos)
+    return json.integer();
+  return JsonValue{.kind = json.kind, .text = json.text.substr(0, point)}.integer();
 }
 
 // `was_read`: the record is an export, which has a number for a time that RFC 3339 lacks.
@@ -128,7 +140,7 @@ Result<void> read_json_timestamp(JsonRecordView& record, const JsonValue& json, 
   if (json.kind == Kind::null) return {};
   if (json.kind == Kind::string && json.text.size() <= 64) {
     if (const Result<Timestamp> time = parse_lenient_time(json.text)) record.timestamp = *time;
-  } else if (const std::optional<std::int64_t> number = json.integer()) {
+  } else if (const std::optional<std::int64_t> number = whole_part(json)) {
     record.timestamp = Timestamp(std::chrono::milliseconds(*number));
     if (was_read && !fits_rfc3339(*record.timestamp)) return {};
     if (const auto time = time_of_number(*number); !time)
@@ -138,7 +150,7 @@ Result<void> read_json_timestamp(JsonRecordView& record, const JsonValue& json, 
   }
   if (record.timestamp) return {};
   return malformed(R"("timestamp" must be RFC 3339, such as "2024-02-29T12:30:00Z", )"
-                   "or a whole number of milliseconds since 1970",
+                   "or a number of milliseconds since 1970",
                    "timestamp");
 }
 
@@ -162,7 +174,7 @@ Result<void> read_json_fields(JsonRecordView& record, const JsonValue& object, D
       partition = &field;
     } else if (name == "offset" || name == "epoch") {
       was_read = was_read || field.kind != Kind::null;
-    } else if (name != "topic") {
+    } else if (name != "topic" && name != "append_time") {
       return malformed(
           fmt::format("unknown field {}; a record has key, value, headers, timestamp and partition",
                       quoted_name(name)));

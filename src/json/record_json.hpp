@@ -74,7 +74,7 @@ enum class DataFormat : std::uint8_t {
 
 // Parses one JSON object. "value" is required, and null makes a tombstone. "key", "headers",
 // "timestamp" and "partition" are optional; "headers" may also be an object that maps names to
-// values. "offset", "epoch" and "topic" are ignored. So is "partition" beside "offset" or "epoch",
+// values. "offset", "epoch", "append_time" and "topic" are ignored. So is "partition" beside "offset" or "epoch",
 // where it says where the record was read. Any other field, and any repeated one, is an error.
 // A numeric "timestamp" must pass time_of_number(), unless write_fields() has printed the record.
 //

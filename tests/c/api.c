@@ -51,6 +51,10 @@ static void every_field_is_read_back_after_reopening(void) {
   CHECK(offset == 11);
   OK(varve_find_time(log, INT64_MAX, &offset));
   CHECK(offset == 15);
+  OK(varve_find_append_time(log, 1, &offset));
+  CHECK(offset == 10);
+  OK(varve_find_append_time(log, INT64_MAX, &offset));
+  CHECK(offset == 15);
   finish(log, reader);
 }
 
@@ -248,6 +252,7 @@ static void bad_arguments_are_refused(void) {
   REFUSED(varve_append(log, NULL, 1, VARVE_ACK_OS, NULL), "varve_append");
   REFUSED(varve_sync(NULL), "varve_sync");
   REFUSED(varve_find_time(log, 0, NULL), "varve_find_time");
+  REFUSED(varve_find_append_time(log, 0, NULL), "varve_find_append_time");
   REFUSED(varve_truncate_prefix(NULL, 0), "varve_truncate_prefix");
   REFUSED(varve_truncate_suffix(NULL, 0), "varve_truncate_suffix");
   REFUSED(varve_reader_open(NULL, 0, 0, &reader), "varve_reader_open");

@@ -26,6 +26,7 @@ static void asynchronous_appends_are_copied_and_complete_in_order(void) {
   REFUSED(varve_append_async(log, &bad, 1, NULL, appended, log), "record 0");
   OK(varve_append_async(log, records, 1, NULL, NULL, NULL));
   OK(varve_append_async(log, records, 1, NULL, appended, log));
+  OK(varve_sync(log));
   varve_reader* reader = open_reader(log, 0, 0);
   CHECK(equals(next(reader)->value, "one"));
   varve_reader_close(reader);

@@ -8,6 +8,7 @@ import sys
 import tempfile
 import unittest
 from contextlib import contextmanager
+from itertools import islice
 from pathlib import Path
 
 import varve
@@ -17,6 +18,11 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def values(records):
     return [record.value for record in records]
+
+
+def begun(reader):
+    """An iteration that has begun, although nothing was read yet."""
+    return islice(reader, None)
 
 
 def guide_program(heading):

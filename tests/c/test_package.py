@@ -17,7 +17,7 @@ from datetime import timedelta
 from types import MappingProxyType
 
 import varve
-from python_support import ROOT, Case, guide_program, values
+from python_support import ROOT, Case, begun, guide_program, values
 from varve import Code, _native
 
 MODULES = os.environ["VARVE_TEST_MODULES"].split()
@@ -37,6 +37,8 @@ class Package(Case):
                          ("é".encode(), b"x\0y", headers, 0))
         self.assertEqual(values(rest), [b"", b"b", b"cd", None])
         self.assertEqual(copy.find_time(1), 1)
+        self.assertEqual(copy.find_append_time(first.append_time_ms), 0)
+        self.assertEqual(copy.find_append_time(first.append_time_ms + 1), 5)
 
     def test_a_batch_keeps_its_temporary_values(self):
         log = self.open()
@@ -72,9 +74,11 @@ class Package(Case):
 
         with ThreadPoolExecutor(3) as pool, log:
             with log.read(follow=True) as reader:
-                idle = pool.submit(list, reader)
+                idle = pool.submit(list, begun(reader))
             self.assertEqual(idle.result(), [])
-            follower, writer = pool.submit(list, log.read(follow=True)), pool.submit(write)
+            with self.fails(Code.CLOSED):
+                list(reader)
+            follower, writer = pool.submit(list, begun(log.read(follow=True))), pool.submit(write)
             log.read().poll(None)
         writer.result()
         self.assertEqual([record.offset for record in follower.result()], offsets)

@@ -46,7 +46,8 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
         log.close()
         with self.fails(Code.CLOSED):
             await log.append_async("b")
-        self.assertEqual([(record.key, record.headers, record.timestamp_ms) for record in log],
+        self.assertEqual([(record.key, record.headers, record.timestamp_ms)
+                          for record in self.open()],
                          [(b"k", [("h", b"v")], 5)])
 
     async def test_an_append_waits_for_room_until_its_timeout(self):
@@ -113,7 +114,8 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
             following = await started(collect(follower))
             await asyncio.to_thread(owner.close)
             self.assertEqual(await following, [])
-        self.assertEqual(await collect(log.read(follow=True)), [b"a"])
+        with self.fails(Code.CLOSED):
+            await collect(log.read(follow=True))
 
     async def test_a_scan_lets_other_tasks_run(self):
         log = self.open(segment_bytes=1 << 18)

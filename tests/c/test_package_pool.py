@@ -76,19 +76,21 @@ class Pool(Case):
         self.assertEqual(self.run_python(program), "0 b'resize photo-1'\n1 b'resize photo-2'\n")
         self.assertEqual(self.run_python(program), "2 b'resize photo-1'\n3 b'resize photo-2'\n")
 
-    def test_only_a_task_that_has_met_damage_passes_it(self):
+    def test_only_a_skip_passes_damage(self):
         log = self.damaged_log()
 
-        async def work(jobs, goes_on):
+        async def work(jobs):
             with self.fails(Code.CORRUPT):
                 async for job in jobs:
                     jobs.done(job.offset)
-            return await jobs.take_async() if goes_on else None
 
         async def run(jobs):
-            await asyncio.gather(*(work(jobs, False) for _ in range(4)))
+            await asyncio.gather(*(work(jobs) for _ in range(4)))
+            await work(jobs)
+            await work(jobs)
             self.assertEqual(log.readers()["pool"].offset, 30)
-            jobs.done((await work(jobs, True)).offset)
+            jobs.skip_to(40)
+            jobs.done((await jobs.take_async()).offset)
 
         with SharedReader(log, "pool", ack="os") as jobs:
             asyncio.run(run(jobs))

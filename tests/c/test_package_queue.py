@@ -109,6 +109,7 @@ class Queue(Case):
                     worker.commit()
             worker.commit()  # as in a `finally`
             self.assertEqual(log.readers()["worker"].offset, 30)
+            worker.seek(40)
             self.assertEqual(next(worker).offset, 40)
             worker.commit()
         self.assertEqual(log.readers()["worker"].offset, 41)

@@ -18,7 +18,7 @@ from contextlib import suppress
 from itertools import islice, product
 
 import varve
-from python_support import Case, values
+from python_support import Case, begun, values
 from varve import Code
 
 
@@ -204,7 +204,10 @@ class Scans(Case):
         reader = self.numbered_log(100).read()
         values(islice(reader, 10))
         reader.close()
-        self.assertEqual((values(reader), reader.offset), ([], 10))
+        for read in list, next:
+            with self.fails(Code.CLOSED):
+                read(reader)
+        self.assertEqual(reader.offset, 10)
 
     def test_threads_that_share_a_reader_get_each_record_once(self):
         self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
@@ -241,9 +244,10 @@ class Scans(Case):
         self.addCleanup(signal.signal, signal.SIGALRM, signal.getsignal(signal.SIGALRM))
         for attempt in range(1, 20):
             reader = log.read(follow=True)
+            records = begun(reader)
             signal.signal(signal.SIGALRM, lambda *_: reader.close())
             signal.setitimer(signal.ITIMER_REAL, attempt * 1e-4)
-            self.assertEqual(values(reader), [b"%d" % i for i in range(reader.offset)])
+            self.assertEqual(values(records), [b"%d" % i for i in range(reader.offset)])
 
 
 if __name__ == "__main__":

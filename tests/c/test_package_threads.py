@@ -5,9 +5,10 @@ import sysconfig
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import varve
-from python_support import Case, values
+from python_support import Case, begun, values
 
 THREADS = 4
 
@@ -60,7 +61,8 @@ class Threads(Case):
             reader.close()
             return []
 
-        self.assert_whole(sum(together(steer, *[lambda: list(reader)] * THREADS), []))
+        loops = [partial(list, begun(reader)) for _ in range(THREADS)]
+        self.assert_whole(sum(together(steer, *loops), []))
         self.assertEqual(log.open_reader("worker").offset, 0)
 
     def test_all_threads_get_the_same_list_of_a_record_s_headers(self):
@@ -97,7 +99,11 @@ class Threads(Case):
         reader, closer = self.keyed_log(5000).read(), Closer()
         closer.cycle = closer
         del closer
-        records = list(reader)
+        records = []
+        try:
+            records.extend(reader)
+        except varve.Error as error:
+            self.assertEqual(error.code, varve.Code.CLOSED)
         self.assertEqual(len(records), reader.offset)
         self.assert_whole(records)
 

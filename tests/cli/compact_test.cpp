@@ -70,8 +70,19 @@ TEST_CASE("cli: compact says why it left the active segment, and --all includes 
   const Outcome sealed_only = run_varve({"compact", dir.path()});
   check_complaint(sealed_only, ok);
   CHECK_THAT(sealed_only.err, Catch::Contains("[0, 5)") && Catch::Contains("--all"));
+  CHECK(json_of(run_varve(
+            {"compact", dir.path(), "--all", "--dry-run", "--json"}))["records_removed"] == 2);
   const Outcome all = run_varve({"compact", dir.path(), "--all", "--json"});
   CHECK(without_plan(all.err).empty());
   CHECK(json_of(all)["records_removed"] == 2);
   CHECK(run_varve({"read", dir.path()}).out == "3\n4\n5\n");
+}
+
+TEST_CASE("cli: a dry run of compact --all includes a running writer's last records",
+          "[cli][compaction]") {
+  const LogDir dir;
+  varve::Log log = dir.open();
+  for (const char* key : {"a", "b", "a", "a"}) REQUIRE(log.append(key, "value", {varve::Ack::os}));
+  const json dry = json_of(run_varve({"compact", dir.path(), "--all", "--dry-run", "--json"}));
+  CHECK((dry["records_removed"] == 2 && dry["segments_left_alone"] == 0));
 }

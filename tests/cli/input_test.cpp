@@ -124,6 +124,7 @@ TEST_CASE("cli: append --json imports what read --json prints", "[cli][input]") 
     for (const std::string& line : lines_of(run_varve({"read", dir.path(), "--json"}).out)) {
       imported.push_back(nlohmann::json::parse(line));
       imported.back()["epoch"] = 1;
+      imported.back().erase("append_time");
     }
     CHECK(imported == records);
   }
@@ -164,11 +165,13 @@ TEST_CASE("cli: JSON records of any shape survive many reads, syncs and segments
   const Outcome imported =
       run_varve({"append", to.path(), "--json", "--segment-bytes", "1MiB"}, exported);
   CHECK((imported.exit == ok && imported.out == numbered_lines(0, 2999)));
-  // Each log has its own epoch.
+  // Each log has its own epoch and append times.
   const auto without_epochs = [](const std::string& lines) {
     std::vector<nlohmann::json> records;
-    for (const std::string& line : lines_of(lines))
+    for (const std::string& line : lines_of(lines)) {
       records.emplace_back(nlohmann::json::parse(line)).erase("epoch");
+      records.back().erase("append_time");
+    }
     return records;
   };
   CHECK((without_epochs(run_varve({"read", to.path(), "--json"}).out) == without_epochs(exported)));

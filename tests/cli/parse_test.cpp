@@ -60,14 +60,14 @@ TEST_CASE("cli: a date alone is its midnight in UTC", "[cli][parse]") {
   CHECK(time_of("1965-07-04") == day(1965, 7, 4));
 }
 
-TEST_CASE("cli: fractions of a second are rounded up to milliseconds", "[cli][parse]") {
+TEST_CASE("cli: fractions of a second are cut off after the milliseconds", "[cli][parse]") {
   const Timestamp noon = day(2024, 2, 29) + 12h;
   CHECK(time_of("2024-02-29T12:00:00.5Z") == noon + 500ms);
   CHECK(time_of("2024-02-29T12:00:00.25Z") == noon + 250ms);
   CHECK(time_of("2024-02-29T12:00:00.007Z") == noon + 7ms);
   CHECK(time_of("2024-02-29T12:00:00.0070Z") == noon + 7ms);
-  CHECK(time_of("2024-02-29T12:00:00.0070000000000000000000000001Z") == noon + 8ms);
-  CHECK(time_of("2024-02-29T12:00:00.9999Z") == noon + 1s);
+  CHECK(time_of("2024-02-29T12:00:00.0070000000000000000000000001Z") == noon + 7ms);
+  CHECK(time_of("2024-02-29T12:00:00.9999Z") == noon + 999ms);
   CHECK(time_of("2024-02-29T12:00:00." + std::string(100'000, '0') + "Z") == noon);
 }
 

@@ -63,6 +63,8 @@ TEST_CASE("cli: a JSON record may be written by hand", "[cli][json]") {
   CHECK(record.headers[0].value.value() == "1");
   const auto dated = record_from_json(R"({"value":"","timestamp":"1970-01-01 01:00:00+0100"})");
   CHECK((dated.value().timestamp == varve::Timestamp()));
+  const auto fine = record_from_json(R"({"value":"","timestamp":1709209800000.9})");
+  CHECK(fine.value().timestamp.value().time_since_epoch().count() == 1'709'209'800'000);
   for (const std::int64_t number : std::vector<std::int64_t>{-1, 0, 123, 1'709'209'800'000}) {
     const auto read =
         record_from_json(R"({"value":"","timestamp":)" + std::to_string(number) + "}");
@@ -85,6 +87,7 @@ TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][jso
       {R"({"value": "a", "timestamp": 1709209800, "offset": 7})", "may be in seconds"},
       {R"({"value": "a", "timestamp": 1709209800000000})", "may be in microseconds"},
       {R"({"value": "a", "timestamp": 1709209800000000000})", "or nanoseconds"},
+      {R"({"value": "a", "timestamp": 1709209800.25})", "may be in seconds"},
       {R"({"value": "a", "timestamp": 1.5})", "RFC 3339"},
       {R"({"value": "a", "timestamp": 9223372036854775808})", "RFC 3339"},
       {R"({"value": "a", "headers": [{"name": "a", "val": "b"}]})", "\"headers\" must be"},

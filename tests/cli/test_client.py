@@ -126,14 +126,15 @@ class SingleNode(CommandTest):
         self.varve("topic create trim --partitions 2")
         self.varve("produce trim -p 0", "a\nb\nc\nd\n")
         self.varve("produce trim -p 1", "e\n")
-        self.refused("topic trim trim --before 4", "partition 1 of trim ends at offset 1")
+        self.refused("topic trim trim --before 4", "partition 1 of trim, which has offsets [0, 1)")
         for flags, starts in [("end --dry-run", [4, 1]), ("2 -p 0", [2]), ("0", [2, 0]),
                               ("2020-01-01", [2, 0]), ("-1", [3, 0])]:
             self.assertEqual(self.column("topic trim trim --before " + flags, "new_start_offset"),
                              starts)
         self.assertEqual(sorted(self.column("consume trim", "value")), ["d", "e"])
         self.varve("topic create table --compact")
-        self.refused("topic trim table --before end", "cleanup.policy")
+        for flags in "end", "end --dry-run":
+            self.refused("topic trim table --before " + flags, "cleanup.policy")
 
     def test_follow(self):
         early = Follower(self, "-r f-.*")
@@ -377,6 +378,21 @@ class Causes(CommandTest):
         self.serve()
         self.refused("topic create t --timeout 1s", "this command has run out of file descriptors",
                      preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (7, 7)))
+
+
+class ReplacedTopic(CommandTest):
+    def test_a_read_does_not_continue_in_the_new_topic(self):
+        self.address = self.enterContext(Server()).address
+        count = 300_000  # more than the command fetches ahead
+        self.varve("produce t", "old\n" * count)
+        with subprocess.Popen([os.environ["VARVE"], "consume", "t", "-b", self.address], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reader:
+            reader.stdout.read(1)
+            self.varve("topic delete t")
+            self.varve("produce t", "new\n" * count)
+            printed, message = reader.communicate(timeout=TIMEOUT)
+        self.assertEqual((reader.returncode, printed.count("new")), (3, 0), message)
+        self.assertRegex(message, "was (deleted|re-created)")
 
 
 class ManyTopics(CommandTest):

@@ -175,7 +175,7 @@ class SingleNode(DeletionTest):
         self.assertEqual(self.column("topic trim old --before -1000k", "new_start_offset"), [0])
         self.rehearse("topic trim old --before -4", "6 of 10", self.output_of("consume old"))
         groups = self.output_of("group list")
-        self.rehearse("group reset g --topic old --to -1k", "last 1000 records", groups)
+        self.rehearse("group reset g --topic old --to -1k", "last 1000 offsets", groups)
         _, printed = self.rehearse("group delete g --json", "group 'g'", groups)
         self.assertEqual(json.loads(printed), {"group": "g", "deleted": True})
         self.refused("group delete g --dry-run", "varve group list")

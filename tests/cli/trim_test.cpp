@@ -38,13 +38,14 @@ TEST_CASE("cli: trim forgets what it was told to, and says so before", "[cli][tr
   CHECK(run_varve({"trim", dir.path(), "--keep-bytes", keep}).out.find("forgot offsets") !=
         std::string::npos);
   CHECK(json_of(run_varve({"info", dir.path(), "--json"}))["segments"].size() == 2);
-  CHECK(run_varve({"trim", dir.path(), "--before", "@2200-01-01"}).exit == ok);
+  check_complaint(run_varve({"trim", dir.path(), "--before", "@2200-01-01 UTC"}), error);
+  CHECK(run_varve({"trim", dir.path(), "--before", "now"}).exit == ok);
   const json stats = json_of(run_varve({"stats", dir.path(), "--json"}));
   CHECK(stats["start_offset"] == 4000);
   CHECK(stats["end_offset"] == 4000);
   const Outcome beyond = run_varve({"trim", dir.path(), "--before", "4001"});
   check_complaint(beyond, error);
-  CHECK(beyond.err.find("ends at 4000") != std::string::npos);
+  CHECK(beyond.err.find("[4000, 4000)") != std::string::npos);
 }
 
 TEST_CASE("cli: who ends because of damage says so", "[cli]") {

@@ -174,11 +174,25 @@ Result<void> commit_in_transaction(World& world, Broker& broker, int node,
   return {};
 }
 
+// The ledger checks that only records that may be gone are passed over. Damage is left to its repair.
+Result<void> skip_missing(stream::Consumer& consumer, const Error& error) {
+  const auto available = error.available_offsets();
+  for (const stream::Location& one : consumer.resume_points())
+    if (available && one.offset == available->begin) VARVE_TRY(consumer.seek(one));
+  return {};
+}
+
 Result<void> consume(World& world, Broker& broker, int node) {
   VARVE_TRY_ASSIGN(auto consumer, broker.consumer(topic_names(world),
                                                   {.group = "readers", .session_timeout = 8s}));
   for (;;) {
-    VARVE_TRY_ASSIGN(const auto message, consumer.next(2s));
+    const auto next = consumer.next(2s);
+    if (!next.has_value()) {
+      if (next.error() != stream::Errc::offset_out_of_range) return next.error();
+      VARVE_TRY(skip_missing(consumer, next.error()));
+      continue;
+    }
+    const auto& message = *next;
     if (!message) continue;
     world.ledger.see_in_group(see(world.ledger, *message));
     if (!dice().one_in(6)) continue;

@@ -91,7 +91,7 @@ TEST_CASE("readers: random reads beside an appender find every record that is vi
   for (std::uint64_t i = 0; i < 2; ++i) {
     readers.emplace_back([&, i] {
       Random random(i);
-      Reader reader = log.reader({0});
+      Reader reader = log.reader({0}, {.visible = Visible::committed});
       while (!done) {
         const std::uint64_t end = log.end_offset().value;
         if (end == 0) continue;

@@ -63,9 +63,20 @@ detail::Manifest full_manifest() {
   return manifest;
 }
 
-Files make_full() {
+detail::Manifest manifest_with_clock() {
+  detail::Manifest manifest = full_manifest();
+  manifest.dropped.clear();
+  manifest.clock = {
+      0x0F1E2D3C4B5A6978,
+      1'750'000'000'000,
+      2990,
+      {{2000, 2990, 6000, 1'749'000'000'000}, {2990, 3000, 86'400'000, 1'750'000'060'000}}};
+  return manifest;
+}
+
+Files make_full(const detail::Manifest& manifest = full_manifest()) {
   const auto storage = make_memory_storage();
-  REQUIRE(detail::store_manifest(*storage, full_manifest()));
+  REQUIRE(detail::store_manifest(*storage, manifest));
   return copy_files(*storage);
 }
 
@@ -130,6 +141,9 @@ TEST_CASE("golden: version 7 is written byte for byte", "[golden]") {
   CHECK((make_full() == copy_files(*folder("v7/full"))));
   CHECK(encode_manifest(detail::load_manifest(*folder("v7/full")).value().value()) ==
         encode_manifest(full_manifest()));
+  CHECK((make_full(manifest_with_clock()) == copy_files(*folder("v7/clock"))));
+  CHECK(detail::load_manifest(*folder("v7/clock")).value().value().clock ==
+        manifest_with_clock().clock);
 }
 
 TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
@@ -137,6 +151,7 @@ TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
   write_files(*folder("v7/killed", true), make_log(/*closes=*/false));
   write_files(*folder("v7/hole", true), make_log_with_hole());
   write_files(*folder("v7/full", true), make_full());
+  write_files(*folder("v7/clock", true), make_full(manifest_with_clock()));
   CHECK(copy_files(*folder("v7/full")).size() == 2);
 }
 

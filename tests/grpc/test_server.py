@@ -163,8 +163,10 @@ class Records(GrpcTest):
         self.client.CommitOffsets(group="g", offsets=[{"topic": self.topic, "offset": 99}])
         self.assert_status("OUT_OF_RANGE", "group", self.client.Consume, topic=self.topic,
                            group="g")
-        page = self.client.Consume(topic=self.topic, group="g", offset=1)
-        self.assertEqual(offsets(page), [1, 2])
+        self.assert_status("OUT_OF_RANGE", "group", self.client.Consume, topic=self.topic,
+                           group="g", offset=1)
+        self.client.CommitOffsets(group="g", offsets=[{"topic": self.topic, "offset": 1}])
+        self.assertEqual(offsets(self.client.Consume(topic=self.topic, group="g")), [1, 2])
 
     def test_topic_administration(self):
         client, topic = self.client, self.topic

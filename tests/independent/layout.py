@@ -25,7 +25,7 @@ COMPACTED_PREFIX_SIZE = 16
 COMPACTED_SPAN_MAX = 1 << 31
 COMPACTED_ID = 1 << 63
 CLEAN_FLAG, SALVAGING_FLAG, REPLICATED_FLAG, TRUNCATING_FLAG = 1, 2, 4, 8
-ENCRYPTED_FLAG, CHECKPOINT_FLAG, COPY_FLAG, VALUES_FLAG, PINS_FLAG = 16, 32, 64, 128, 256
+ENCRYPTED_FLAG, CHECKPOINT_FLAG, COPY_FLAG, VALUES_FLAG, PINS_FLAG, CLOCK_FLAG = 16, 32, 64, 128, 256, 512
 REPLICA_SIZE, REPLICA_COPIES, REPLICA_COPY_SIZE = 36864, (4096, 20480), 16384
 LAG_SAYS_NOTHING = 0xFFFFFFFF
 RUNNING_CHECK_FACTOR = 0x9E3779B97F4A7C15
@@ -175,7 +175,7 @@ def read_manifest(data: bytes) -> Manifest:
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
     known_flags = CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG | ENCRYPTED_FLAG | COPY_FLAG | VALUES_FLAG
-    known_flags |= CHECKPOINT_FLAG | PINS_FLAG if version == 7 else 0
+    known_flags |= CHECKPOINT_FLAG | PINS_FLAG | CLOCK_FLAG if version == 7 else 0
     require(not flags & 0xFFFF & ~known_flags, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
@@ -188,6 +188,11 @@ def read_manifest(data: bytes) -> Manifest:
     segment_table, end = unpack_table("<QQQQQQqII", data, end, segments)
     dropped_table, end = unpack_table("<QQ", data, end, dropped)
     replaced_table, end = unpack_table("<QQQQ", data, end, compacted)
+    if flags & CLOCK_FLAG:
+        [(boot, _date, _first_offset, steps)], end = unpack_table("<QqQQ", data, end, 1)
+        require(boot != 0 and steps <= 16, "its clock is wrong")
+        step_table, end = unpack_table("<QQqq", data, end, steps)
+        require(all(step[2] > 0 for step in step_table), "a step of its clock is not forward")
     is_padded = version == 7 and end + 8 <= size and not data[end:-8].strip(b"\0")
     require(size == len(data) and (size == end + 8 or is_padded), "it does not have the size that it gives")
     manifest = Manifest(log_id, bool(flags & CLEAN_FLAG), bool(flags & REPLICATED_FLAG), bool(flags & TRUNCATING_FLAG), start,

@@ -30,6 +30,7 @@ class Read(NamedTuple):
     offset: int
     epoch: int
     record: Record
+    append_time: int
 
 
 @dataclass
@@ -156,7 +157,7 @@ class LogReader:
             walk.frames[walk.pos] = (self.offset, walk.newest)
             for offset, record in zip(frame.offsets, frame.records):
                 walk.newest = max(walk.newest, record.timestamp)
-                yield Read(offset, frame.header.epoch, record)
+                yield Read(offset, frame.header.epoch, record, frame.header.append_time)
             self.go_on_after(frame)
             walk.pos, walk.last = frame.hole_end or frame.end, frame
             walk.hole_end = walk.hole_end or frame.hole_end
@@ -339,6 +340,7 @@ def json_line(read: Read) -> bytes:
         "key": json_bytes(record.key),
         "value": json_bytes(record.value),
         "headers": [{"name": json_bytes(name), "value": json_bytes(value)} for name, value in record.headers],
+        "append_time": json_time(read.append_time),
     }
     return json.dumps(line, ensure_ascii=False, separators=(",", ":")).encode()
 

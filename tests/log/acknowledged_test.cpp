@@ -13,6 +13,7 @@
 #include "support/comes_true.hpp"
 #include "support/crash_copies.hpp"
 #include "support/encoded.hpp"
+#include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/small_disk.hpp"
 #include "support/temp_dir.hpp"
@@ -84,6 +85,28 @@ TEST_CASE("named reader: gets no record before its sync", "[log][acknowledged]")
   }
   CHECK((seen.first == 1 && seen.second == 1));
   CHECK((named_end(queue.writer) == 22 && named_end(queue.outside) == 22));
+}
+
+TEST_CASE("point read: waits for the sync of its record", "[log][acknowledged]") {
+  Queue queue;
+  REQUIRE(queue.writer.append_async({.value = bytes("second")}, {}, {}));
+  CHECK(queue.writer.end_offset() == Offset{2});
+  CHECK(fails_with(queue.writer.wait({1}, 0ms), Errc::timed_out));
+  CHECK(read_values(queue.writer, {0}, {.visible = Visible::committed}).size() == 2);
+  CHECK(queue.writer.read({1}).value().value == "second");
+  CHECK(queue.writer.durable_offset() == Offset{2});
+}
+
+TEST_CASE("reader: gets what a killed writer has left on a read-only file system",
+          "[log][acknowledged]") {
+  Queue queue;
+  REQUIRE(queue.writer.append_async({.value = bytes("second")}, {}, {}));
+  CHECK(queue.writer.end_offset() == Offset{2});
+  const auto left = std::make_shared<FaultyStorage>(memory_with(copy_files(*queue.disk)));
+  left->inject({.ops = {StorageOp::sync},
+                .times = 1000,
+                .error = std::make_error_code(std::errc::read_only_file_system)});
+  CHECK(read_values(open_log(left, read_only(with_app_codec())), {0}).size() == 2);
 }
 
 // A queue that has refused an append, and whose worker has caught up since. So the next append fails
@@ -200,14 +223,18 @@ TEST_CASE("named reader: syncs what a killed writer has left", "[log][acknowledg
   });
   REQUIRE(append_text(queue.writer, "job", {}));
   Log log = open_log(left, read_only());
-  CHECK(read_values(log, {}).size() == 3);
+  CHECK(read_values(log, {}, {.visible = Visible::committed}).size() == 3);
   CHECK(left->calls(StorageOp::sync) == 0);
   SECTION("read") { CHECK(named_end(log) == 3); }
   SECTION("durable") { CHECK(durable_end(log) == 3); }
+  SECTION("without its log") {
+    Reader reader = open_log(left, read_only()).reader({});
+    CHECK(read_all(reader) == 3);
+  }
   SECTION("watch") {
     std::promise<bool> ready;
     const auto handler = [&](const Result<void>& ok) { ready.set_value(bool(ok)); };
-    const Watch watch = log.watch({2}, handler, Visible::acknowledged).value();
+    const Watch watch = log.watch({2}, handler).value();
     CHECK(ready.get_future().get());
   }
   CHECK(open_log(copy_after_power_loss(*left, {.keep = 0})).end_offset() == Offset{3});

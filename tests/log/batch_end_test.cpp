@@ -35,7 +35,7 @@ Ends ends_of_records(Reader reader) {
 }  // namespace
 
 TEST_CASE("reader: at_batch_end is never true inside an atomic batch", "[read]") {
-  Log log = open_log(make_memory_storage());
+  Log log = open_log(make_memory_storage(), with_still_clock());
   const Ends ends = append_batches(log);
   // The second read from inside a large batch verifies only a part of it.
   for (const Offset from : {Offset{0}, ends[8] + 5, ends[8] + 5}) {

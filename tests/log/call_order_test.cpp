@@ -69,7 +69,7 @@ TEST_CASE("order: an unreplicated log ends after its queued appends", "[async][o
   Offset end{50};
   SECTION("end_offset") { CHECK(log.end_offset() == end); }
   SECTION("high_watermark") { CHECK(log.high_watermark() == end); }
-  SECTION("reader") { CHECK(read_values(log, {0}).size() == 50); }
+  SECTION("reader") { CHECK(read_values(log, {0}, {.visible = Visible::committed}).size() == 50); }
   SECTION("find") { CHECK(log.find(Timestamp::max()).value() == end); }
   SECTION("set_compaction") { CHECK(log.set_compaction(Compaction{})); }
   SECTION("truncate_suffix") {
@@ -133,7 +133,7 @@ TEST_CASE("order: threads that mix both kinds of append each keep their order", 
   write('b');
   other.join();
   std::map<char, int> next;
-  for (const std::string& value : read_values(log, {0}))
+  for (const std::string& value : read_values(log, {0}, {.visible = Visible::committed}))
     REQUIRE(std::stoi(value.substr(1)) == next[value[0]]++);
   CHECK(next == std::map<char, int>{{'a', 500}, {'b', 500}});
 }

@@ -40,7 +40,7 @@ TEST_CASE("close: makes everything durable, and the next opening clean", "[log][
   CHECK(read_values(log, {0}) == values);
 }
 
-TEST_CASE("close: a closed log refuses to write and goes on reading", "[log][close]") {
+TEST_CASE("close: a closed log refuses to write and to read", "[log][close]") {
   Log log = open_log(make_memory_storage());
   REQUIRE(append_text(log, "a"));
   REQUIRE(log.close());
@@ -50,9 +50,11 @@ TEST_CASE("close: a closed log refuses to write and goes on reading", "[log][clo
   CHECK(fails_with(log.sync(), Errc::closed));
   CHECK(fails_with(log.truncate_prefix({1}), Errc::closed));
   CHECK(log.tick());
-  CHECK(read_values(log, {0}) == std::vector<std::string>{"a"});
+  Reader reader = log.reader({0});
+  CHECK(fails_with(reader.next(), Errc::closed));
+  CHECK(fails_with(log.read({0}), Errc::closed));
   CHECK(log.end_offset() == Offset{1});
-  CHECK(log.find(Timestamp()).value() == Offset{0});
+  CHECK(fails_with(log.find(Timestamp()), Errc::closed));
   CHECK(log.segments().size() == 1);
   CHECK(log.metrics().records_appended == 1);
 }
@@ -61,10 +63,13 @@ TEST_CASE("close: frees the lock while the object lives on", "[log][close]") {
   const TempDir directory;
   Log first = open_log(directory.path());
   REQUIRE(append_text(first, "a"));
+  Reader reader = first.reader({0});
   REQUIRE(first.close());
   Log second = open_log(directory.path());
   REQUIRE(append_text(second, "b"));
-  CHECK(read_values(first, {0}) == std::vector<std::string>{"a"});
+  CHECK(text(*reader.next().value().value().value) == "a");
+  CHECK(!reader.next().value());
+  CHECK(fails_with(reader.next(), Errc::closed));
 }
 
 TEST_CASE("close: destroying a log closes it", "[log][close]") {

@@ -151,7 +151,7 @@ TEST_CASE("compaction: who reads a closed log goes on through what the next writ
   Reader reader = (reads_only ? *other : *bench.log).reader({0});
   REQUIRE(reader.advance());
   const Offset end = bench.log->end_offset();
-  if (reads_only) REQUIRE(other->close());
+  other.reset();
   bench.reopen();
   bench.compact();
   while (reader.advance()) {

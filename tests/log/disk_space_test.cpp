@@ -382,9 +382,9 @@ TEST_CASE("disk space: a lowered limit drops its segments in one commit", "[spac
 }
 
 TEST_CASE("disk space: a buffer drops its oldest segment ahead of the append", "[space]") {
-  Log log = open_log(
-      make_memory_storage(),
-      {.segment_bytes = small_segment, .log_bytes_max = 4 * small_segment, .drop_oldest = true});
+  Log log = open_log(make_memory_storage(), with_still_clock({.segment_bytes = small_segment,
+                                                              .log_bytes_max = 4 * small_segment,
+                                                              .drop_oldest = true}));
   while (log.segments().size() < 4 || log.segments().back().bytes < small_segment * 3 / 4) {
     if (log.start_offset() != Offset{0}) break;
     REQUIRE(append_text(log, std::string(500, 'x')));

@@ -27,12 +27,13 @@ TEST_CASE("append: text and bytes are values, and are durable", "[log][append]")
   Log log = open_log(directory.path(), Options{});
   CHECK(log.append("paid").value() == Offset{0});
   CHECK(log.durable_offset() == Offset{1});
-  REQUIRE(log.append(long_text(1), {}));
+  REQUIRE(log.append(long_text(1)));
   REQUIRE(log.append(std::string_view(), os_ack));
   REQUIRE(log.append(bytes(long_text(2))));
   REQUIRE(log.append(std::vector{std::byte{'b'}, std::byte{0}}));
   REQUIRE(log.append("order-7", long_text(3), {.expected_end = Offset{5}}));
   REQUIRE(log.append_async(long_text(4), {}, {}));
+  REQUIRE(log.sync());
   CHECK(read_values(log, {0}) ==
         std::vector<std::string>{
             "paid", long_text(1), "", long_text(2), {'b', 0}, long_text(3), long_text(4)});

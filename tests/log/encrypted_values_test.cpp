@@ -117,5 +117,19 @@ TEST_CASE("encrypted values: they stay encrypted when new data is not", "[values
   CHECK(load_values(open_log(disk)).value() == ValueMap{{"plain", "text"}});
 }
 
+TEST_CASE("keep_encryption: a cipher encrypts a new log, but no plain one", "[values][cipher]") {
+  const bool exists = GENERATE(false, true);
+  const auto disk = make_memory_storage();
+  if (exists) store_secrets(disk, {});
+  Options options = with_keys({11});
+  options.keep_encryption = true;
+  Log log = open_log(disk, options);
+  REQUIRE(append_text(log, "SECRET record"));
+  REQUIRE(log.close());
+  CHECK(has_text(*disk, "SECRET record") == exists);
+  CHECK(has_text(*disk, "SECRET value") == exists);
+  CHECK(open_log(disk).append("without a key").has_value() == exists);
+}
+
 }  // namespace
 }  // namespace varve::test::encrypted_values

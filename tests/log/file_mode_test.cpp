@@ -81,6 +81,27 @@ TEST_CASE("file mode: backups and restored logs get the mode that is asked for",
   CHECK(file_modes_in(root / "private") == Modes{0600});
 }
 
+TEST_CASE("file mode: root restores for the parent's owner, but keeps a backup", "[file mode]") {
+  if (::geteuid() != 0) {
+    WARN("not tested: only root can give files away");
+    return;
+  }
+  constexpr uid_t somebody = 65534;
+  const TempDir directory;
+  const std::filesystem::path& root = directory.path();
+  add_two_segments(root / "log", small_log());
+  REQUIRE(::chown(root.c_str(), somebody, somebody) == 0);
+  REQUIRE(snapshot(root / "log", root / "backup"));
+  REQUIRE(restore(root / "backup", root / "restored/"));
+  const auto owner_of = [&](const char* name) {
+    struct stat status {};
+    REQUIRE(::stat((root / name).c_str(), &status) == 0);
+    return status.st_uid;
+  };
+  CHECK((owner_of("backup") == 0 && owner_of("backup/MANIFEST") == 0));
+  CHECK((owner_of("restored") == somebody && owner_of("restored/MANIFEST") == somebody));
+}
+
 TEST_CASE("file mode: chmod and chgrp under a running writer let a sidecar read", "[file mode]") {
   const TempDir directory;
   const bool root = ::geteuid() == 0;

@@ -87,7 +87,8 @@ TEST_CASE("find: times may be fractions, and whatever else such a number can be"
     };
     CHECK(find(1.5) == Offset{1});
     CHECK(find(2) == Offset{1});
-    CHECK(find(2.0001) == Offset{2});
+    CHECK(find(2.0009) == Offset{1});
+    CHECK(find(2.0011) == Offset{2});
     for (const double far : {9.3e15, 1e290, std::numeric_limits<double>::infinity()}) {
       CHECK(find(far) == Offset{3});
       CHECK(find(-far) == Offset{0});

@@ -30,6 +30,26 @@ TEST_CASE("fork: a child cannot flush its parent's log", "[log][fork]") {
   CHECK(read_values(log, {0}).size() == 10);
 }
 
+TEST_CASE("fork: a child reads nothing through its parent's log", "[log][fork]") {
+  const TempDir directory;
+  Log writer = open_log(directory.path());
+  REQUIRE(append_text(writer, "0"));
+  const Log tailer = open_log(directory.path(), read_only());
+  const Log& log = GENERATE(false, true) ? tailer : writer;
+  Child child([&](const PipeEnd&, const PipeEnd&) {
+    const auto refuses = [](const auto& result) {
+      return fails_with(result, Errc::closed, {"fork"});
+    };
+    Reader reader = log.reader({0});
+    const bool is_refused = refuses(reader.next()) && refuses(reader.next_batch()) &&
+                            refuses(reader.wait(1h)) && refuses(reader.watch([](const auto&) {})) &&
+                            refuses(log.read({0})) && refuses(log.find(Timestamp())) &&
+                            refuses(log.wait({1}, 1h));
+    return is_refused && log.segments().empty() ? 0 : 1;
+  });
+  CHECK(child.wait() == 0);
+}
+
 TEST_CASE("fork: a child closes no descriptor that is another's by now", "[log][fork]") {
   const TempDir directory;
   REQUIRE(open_log(directory.path()).close());

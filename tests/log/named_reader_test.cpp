@@ -222,7 +222,7 @@ TEST_CASE("named reader: a commit skips no record that replaces those it read",
   CHECK(queue.open("a").next_offset() == Offset{14});
 }
 
-TEST_CASE("named reader: a commit passes no damage that was not reported", "[log][named_reader]") {
+TEST_CASE("named reader: stays before damage", "[log][named_reader]") {
   Queue queue(false);
   queue.append(40);
   REQUIRE(queue.writer.roll());
@@ -230,14 +230,19 @@ TEST_CASE("named reader: a commit passes no damage that was not reported", "[log
   Reader reader = queue.open("a");
   const std::uint64_t before = drain(reader);
   REQUIRE(before < 15);
-  SECTION("at the end of the loop") { CHECK(fails_with(reader.commit(), Errc::corrupt)); }
-  SECTION("after the next loop") {
-    drain(reader);
-    CHECK(reader.commit({before}));
-    CHECK(fails_with(reader.commit(), Errc::corrupt));
+  const OffsetRange lost = reader.status().error().damaged_offsets().value();
+  CHECK(drain(reader) == 0);
+  CHECK((lost.begin == Offset{before} && reader.next_offset() == lost.begin));
+  CHECK(fails_with(reader.next_batch(), Errc::corrupt));
+  CHECK(fails_with(reader.wait(1h), Errc::corrupt));
+  CHECK(fails_with(reader.watch([](const Result<void>&) {}), Errc::corrupt));
+  CHECK(fails_with(reader.commit(), Errc::corrupt));
+  CHECK(fails_with(reader.commit(lost.end), Errc::invalid_argument));
+  CHECK(reader.commit(lost.begin));
+  SECTION("until it seeks") { reader.seek(lost.end); }
+  SECTION("until the records are intact again") {
+    REQUIRE(queue.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 11'000));
   }
-  SECTION("unless status() has returned it") { CHECK(!reader.status()); }
-  CHECK(queue.writer.readers().value().at(0).offset <= Offset{before});
   drain(reader);
   CHECK(reader.commit());
   CHECK(queue.writer.readers().value().at(0).offset == Offset{40});

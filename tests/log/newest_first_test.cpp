@@ -154,17 +154,21 @@ TEST_CASE("newest first: damage is reported with its offsets, and the older reco
   CHECK(losses > 0);
 }
 
-TEST_CASE("newest first: only a reader with a limit misses trimmed records", "[log][read]") {
+TEST_CASE("newest first: it misses trimmed records if it has a limit, or was passed",
+          "[log][read]") {
   Log log = open_log(make_memory_storage(), small_options());
   append_known(log, 900, Ack::os);
   Reader open_ended = log.reader({800}, backwards);
   Reader limited = log.reader({800}, {.until = Offset{100}, .newest_first = true});
+  Reader passed = log.reader({400}, backwards);
   REQUIRE((open_ended.advance() && limited.advance()));
   REQUIRE(log.truncate_prefix({500}));
   CHECK(offsets_of(open_ended).back() == 500);
   CHECK(open_ended.status());
   CHECK(offsets_of(limited).back() == 500);
   CHECK(fails_with(limited.status(), Errc::offset_out_of_range, {"499", "[500, 900)"}));
+  CHECK(fails_with(passed.next(), Errc::offset_out_of_range, {"[0, 400) are gone"}));
+  CHECK((open_ended.at_end() && !limited.at_end() && !passed.at_end()));
 }
 
 TEST_CASE("newest first: it never continues with records that replaced its own", "[log][read]") {
@@ -201,6 +205,26 @@ TEST_CASE("newest first: it begins at what is visible, and stays before a missin
   CHECK(reader.next_offset() == Offset{1});
 }
 
+TEST_CASE("newest first: what another writer's recovery has dropped is no damage", "[log][read]") {
+  const auto disk = std::make_shared<FaultyStorage>(make_memory_storage());
+  std::optional<Log> writer = open_log(disk, Options{.background = Background::manual});
+  REQUIRE(writer->append("durable"));
+  const std::string large(5000, 'x');
+  for (int i = 0; i < 10; ++i) REQUIRE(writer->append(large, os_ack));
+  const Log tailer = open_log(disk, read_only());
+  Reader reader = tailer.reader(offset_max, backwards);
+  REQUIRE(reader.advance());
+  // After a failed write-back, the next writer finds zeros, and so does the reader's mapping.
+  const std::string name = writer->segments().back().file;
+  disk->inject({.ops = {StorageOp::sync}, .name = ".log"});
+  REQUIRE(!writer->sync());
+  writer.reset();
+  REQUIRE(disk->open(name, OpenMode::write).value()->write_zeros({8192}, {61'440}));
+  writer = open_log(disk);
+  REQUIRE(writer->end_offset() < Offset{10});
+  CHECK(fails_with(reader.next(), Errc::offset_out_of_range, {"truncated"}));
+}
+
 TEST_CASE("newest first: batches come whole, each in its own order", "[log][read]") {
   Options options = small_options();
   options.keep_batch_ends = true;
@@ -235,7 +259,10 @@ TEST_CASE("newest first: beside appends and retention it misses no record", "[lo
       if (record.offset != next || text(*record.value) != std::to_string(next.value))
         FAIL("wrong record at offset " << next.value);
     }
-    reader.status().value();
+    if (!reader.status()) {
+      REQUIRE(fails_with(reader.status(), Errc::offset_out_of_range));
+      REQUIRE(next < source.start_offset());
+    }
     REQUIRE(next <= source.start_offset());
   }
 }

@@ -88,6 +88,25 @@ TEST_CASE("page cache: sealed segments older than what is to be kept are given b
   for (std::size_t i = last - 1; i <= last; ++i) CHECK(log.cached[i] >= log.segments[i].bytes / 2);
 }
 
+TEST_CASE("page cache: a long scan gives back what it has read, in both directions",
+          "[log][linux]") {
+  const Filled filled(std::nullopt);
+  if (!has_medium(filled.directory.path())) {
+    WARN("not tested: " << filled.directory.path() << " is in memory");
+    return;
+  }
+  Options options;
+  options.access = GENERATE(Access::read_write, Access::read_only);
+  options.page_cache_bytes = segment_size;
+  const Log log = Log::open(filled.directory.path(), options).value();
+  const bool backwards = GENERATE(false, true);
+  CHECK(read_values(log, backwards ? offset_max : Offset{0}, {.newest_first = backwards}).size() ==
+        3000);
+  REQUIRE(filled.segments.size() >= 10);
+  for (std::size_t i = 2; i + 4 < filled.segments.size(); ++i)
+    CHECK(cached_bytes(filled.directory.path() / filled.segments[i].file) == 0);
+}
+
 TEST_CASE("page cache: the medium is read without it", "[log][storage][linux]") {
   const TempDir directory;
   const auto path = directory.path() / "file";

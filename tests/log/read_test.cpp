@@ -151,6 +151,7 @@ TEST_CASE("read: a reader outlives its log", "[log][read]") {
   for (const RecordView& record : reader) REQUIRE(record.offset == Offset{seen++});
   CHECK(reader.status());
   CHECK(seen == 2000);
+  CHECK(fails_with(reader.next(), Errc::closed));
   CHECK(fails_with(reader.wait(1h), Errc::closed));
 
   // Another log on the same storage does not disturb it.
@@ -333,8 +334,8 @@ TEST_CASE("read: a file that is cut short under a reader is an error, not empty 
   Log log = open_log(directory.path());
   const std::string value(60, 'v');
   for (int i = 0; i < 200; ++i) REQUIRE(append_text(log, value));
-  REQUIRE(log.close());
   Reader reader = log.reader({0});
+  REQUIRE(log.close());
   for (int i = 0; i < 5; ++i) REQUIRE(reader.next().has_value());  // the frame is verified
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 4096);
   while (reader.advance()) CHECK(reader.record().value.has_value());
@@ -411,8 +412,8 @@ TEST_CASE("read: a medium that fails under the last records of a loop is told", 
   const bool ends_early = GENERATE(false, true);
   if (ends_early) batch.push_back({.value = bytes(first)});
   REQUIRE(log.append(batch));
-  REQUIRE(log.close());
   Reader reader = log.reader({0}, {.until = Offset{2}});
+  REQUIRE(log.close());
   REQUIRE(reader.next().value());
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 8192);
   REQUIRE(reader.advance());
@@ -436,8 +437,8 @@ TEST_CASE("read: a failing medium is no damage, and nothing is passed over for i
     REQUIRE(log.append(across));
   }
   fill_segments(log, 2);
-  REQUIRE(log.close());
   Reader reader = log.reader({0});
+  REQUIRE(log.close());
   REQUIRE(reader.next().value());
   std::filesystem::resize_file(directory.path() / log.segments()[0].file, 8192);
   while (reader.advance()) CHECK(one_batch);
@@ -449,8 +450,9 @@ TEST_CASE("read: once a medium is well again, what failed can be read", "[log][r
   const TempDir directory;
   Log log = open_log(directory.path());
   fill_segments(log, 3);
-  REQUIRE(log.close());
   Reader reader = log.reader({0});
+  Reader later = log.reader({0});
+  REQUIRE(log.close());
   REQUIRE(reader.next().value());
   const auto file = directory.path() / log.segments()[0].file;
   const std::string content = read_file(file);
@@ -461,7 +463,7 @@ TEST_CASE("read: once a medium is well again, what failed can be read", "[log][r
   while (reader.advance()) CHECK(text(*reader.record().value) == std::string(1000, 'x'));
   CHECK(reader.status());
   CHECK(reader.next_offset() == log.end_offset());
-  CHECK(read_values(log, {0}).size() == log.end_offset().value);
+  CHECK(std::ranges::distance(later) == static_cast<std::ptrdiff_t>(log.end_offset().value));
 }
 
 }  // namespace

@@ -117,11 +117,13 @@ TEST_CASE("replica readers: a closed log still reads what was agreed on, though 
   const ReplicaPoint agreed = replica.log().end();
   replica.replicator->agrees = false;
   fill_segments(closed, 2, 6000);
+  Reader reader = closed.reader({0});
   REQUIRE(closed.close());
   Log log = open_log(storage, replica.options());
   REQUIRE(replica.log().truncate(agreed.index));
   REQUIRE(log.close());
-  CHECK(read_values(closed, {0}).size() == 3);
+  for (int i = 0; i < 3; ++i) CHECK(reader.advance());
+  CHECK(!reader.next().value());
 }
 
 TEST_CASE("replica readers: a segment's larger file is told also after the disk was full",

@@ -81,7 +81,7 @@ TEST_CASE("shared reader: a later call repeats a failed commit", "[log][shared_r
   CHECK(pool.stored() == Offset{2});
 }
 
-TEST_CASE("shared reader: stays before damage while no thread goes on", "[log][shared_reader]") {
+TEST_CASE("shared reader: stays before damage until a caller skips it", "[log][shared_reader]") {
   Pool pool(10);
   REQUIRE(pool.log.roll());
   REQUIRE(pool.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 9'000));
@@ -94,26 +94,16 @@ TEST_CASE("shared reader: stays before damage while no thread goes on", "[log][s
   CHECK(fails_with(other.get(), Errc::corrupt));
   for (const Offset offset : running) REQUIRE(pool.jobs.done(offset));
   CHECK(pool.stored() == lost.begin);
+  CHECK(fails_with(pool.jobs.take(0ms), Errc::corrupt));
+  CHECK(fails_with(pool.jobs.skip_to({11}), Errc::offset_out_of_range, {"ends at 10"}));
+  REQUIRE(pool.jobs.skip_to(lost.end));
   CHECK(pool.take() == lost.end);
+  REQUIRE(pool.jobs.skip_to(lost.end));  // by another worker that has got the error
+  REQUIRE(pool.jobs.done(lost.end));
+  CHECK(pool.stored() == lost.end + 1);
 }
 
-TEST_CASE("shared reader: reports damage to a thread that has the id of an ended one",
-          "[log][shared_reader]") {
-  Pool pool(8);
-  REQUIRE(pool.log.roll());
-  REQUIRE(pool.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 9'000));
-  for (int thread = 0; thread < 4; ++thread) {
-    bool is_told = false;
-    std::thread([&] {
-      auto job = pool.jobs.take(0ms);
-      while (job.has_value() && *job) job = pool.jobs.take(0ms);
-      is_told = !job.has_value() && job.error() == Errc::corrupt;
-    }).join();
-    CHECK(is_told);
-  }
-}
-
-TEST_CASE("shared reader: passes damage when its caller goes on", "[log][shared_reader]") {
+TEST_CASE("shared reader: commits a skip that no job follows", "[log][shared_reader]") {
   Pool pool(8);
   REQUIRE(pool.log.roll());
   REQUIRE(pool.storage->flip_bit("00000000000000000000.log", std::uint64_t{8} * 11'500));
@@ -124,7 +114,7 @@ TEST_CASE("shared reader: passes damage when its caller goes on", "[log][shared_
     if (job.has_value())
       REQUIRE(pool.jobs.done((*job)->offset));
     else
-      REQUIRE((job.error().damaged_offsets() && ++reports == 1));
+      REQUIRE((++reports == 1 && pool.jobs.skip_to(job.error().damaged_offsets().value().end)));
   }
   CHECK(reports == 1);
   CHECK(pool.stored() == Offset{8});
@@ -137,6 +127,7 @@ TEST_CASE("shared reader: skips no job that replaces a truncated one", "[log][sh
   for (int i = 0; i < 3; ++i) REQUIRE(append_text(pool.log, "new"));
   for (std::uint64_t offset = 0; offset < 3; ++offset) REQUIRE(pool.jobs.done({offset}));
   CHECK(fails_with(pool.jobs.take(0ms), Errc::offset_out_of_range));
+  CHECK(fails_with(pool.jobs.skip_to({4}), Errc::offset_out_of_range, {"truncated"}));
   CHECK(pool.stored() == Offset{1});
 }
 

@@ -233,7 +233,7 @@ TEST_CASE("every accepted submit completes once while the log is being closed", 
 
 TEST_CASE("next_batch returns encoded batches whole and the rest decoded", "[submit]") {
   const auto storage = make_memory_storage();
-  Log log = open_log(storage, with_app_codec());
+  Log log = open_log(storage, with_app_codec(with_still_clock()));
   const Encoded encoded({{"a", "1"}, {"b", "2"}, {"c", "3"}});
   REQUIRE(append_text(log, "0"));
   REQUIRE(encoded.submit(log));

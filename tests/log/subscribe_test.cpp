@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <ctime>
+#include <future>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -294,7 +295,7 @@ TEST_CASE("subscribe: what a handler appends comes back to it", "[log][subscribe
   CHECK(log.end_offset() == Offset{100});
 }
 
-TEST_CASE("subscribe: with a pin nothing is forgotten before it was handed over",
+TEST_CASE("subscribe: by default nothing is deleted before it was handed over",
           "[log][subscribe]") {
   Options options = small_log();
   options.retention.bytes = 1;
@@ -306,8 +307,7 @@ TEST_CASE("subscribe: with a pin nothing is forgotten before it was handed over"
                                         while (!go_on) std::this_thread::sleep_for(1ms);
                                         ++seen;
                                         return true;
-                                      },
-                                      {.pin = true})
+                                      })
                             .value();
   const LetGo let_go{go_on};
   fill_segments(log, 6);
@@ -318,6 +318,51 @@ TEST_CASE("subscribe: with a pin nothing is forgotten before it was handed over"
   CHECK(comes([&] { return log.tick() && log.start_offset() > Offset{0}; }));
   pinned.stop();
   CHECK(seen == log.end_offset().value);
+}
+
+TEST_CASE("subscribe: without a pin retention overtakes it, and on_end says so",
+          "[log][subscribe]") {
+  Options options = small_log();
+  options.retention.bytes = 1;
+  Log log = open_log(make_memory_storage(), options);
+  std::atomic<bool> go_on{false};
+  const auto slow = [&](const RecordView&) {
+    while (!go_on) std::this_thread::sleep_for(1ms);
+    return true;
+  };
+  std::promise<Result<void>> ended;
+  const auto on_end = [&](const Result<void>& status) { ended.set_value(status); };
+  log.subscribe({0}, slow, {.on_end = on_end}).value().stop();
+  const Subscription unpinned = log.subscribe({0}, slow, {.pin = false, .on_end = on_end}).value();
+  const Subscription lenient = log.subscribe({0}, slow, {.skip_lost = true}).value();
+  const LetGo let_go{go_on};
+  fill_segments(log, 6);
+  REQUIRE(log.tick());
+  CHECK(log.start_offset() > Offset{0});
+  go_on = true;
+  CHECK(fails_with(ended.get_future().get(), Errc::offset_out_of_range, {"are gone"}));
+  CHECK(!unpinned.active());
+}
+
+TEST_CASE("subscribe: a checkpoint overtakes a replay, but no other subscription",
+          "[log][subscribe]") {
+  Log log = open_log(make_memory_storage());
+  fill_segments(log, 3);
+  std::atomic<bool> go_on{false};
+  const auto slow = [&](const RecordView&) {
+    while (!go_on) std::this_thread::sleep_for(1ms);
+    return true;
+  };
+  const auto restore = [](CheckpointReader&) { return Result<void>(); };
+  const bool replays = GENERATE(false, true);
+  const Subscription behind =
+      (replays ? log.replay({0}, restore, slow) : log.subscribe({0}, slow)).value();
+  const LetGo let_go{go_on};
+  REQUIRE(log.checkpoint(log.end_offset(), bytes("state")));
+  CHECK(log.start_offset() == (replays ? log.end_offset() : Offset{0}));
+  go_on = true;
+  CHECK(behind.catch_up(log.end_offset(), 60s));
+  CHECK(comes([&] { return log.tick() && log.start_offset() == log.end_offset(); }));
 }
 
 TEST_CASE("subscribe: a pin holds exactly what was not delivered, however long that takes",

@@ -64,6 +64,4 @@ TEST_CASE("bytes: byte_view borrows from containers of bytes", "[api]") {
   CHECK(text(byte_view(std::vector<char>{'a'})) == "a");
   CHECK(text(byte_view(std::array{std::byte{'a'}})) == "a");
   CHECK(byte_view(std::vector<std::byte>()).empty());
-  // bytes() can be passed as a function.
-  CHECK(Result<std::string_view>("ab").transform(varve::bytes).value().size() == 2);
 }

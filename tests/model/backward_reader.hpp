@@ -23,7 +23,7 @@ class BackwardReader {
     if (!reader_) {
       top_ = std::min(log.end_offset().value, random_.below(2 * expected.end + 1));
       lowest_end_ = expected.end;
-      reader_ = log.reader({top_}, {.newest_first = true});
+      reader_ = log.reader({top_}, {.visible = Visible::committed, .newest_first = true});
     }
     for (std::uint64_t left = random_.between(1, 10); left > 0 && reader_; --left) read(expected);
   }
@@ -34,6 +34,10 @@ class BackwardReader {
     const auto next = reader_->next();
     if (lowest_end_ < top_) {
       REQUIRE(fails_with(next, Errc::offset_out_of_range, {"truncated"}));
+      return reset();
+    }
+    if (fails_with(next, Errc::offset_out_of_range, {"are gone"})) {
+      REQUIRE(top_ < expected.start_max);
       return reset();
     }
     const std::optional<RecordView> record = next.value();

@@ -104,7 +104,7 @@ struct ExpectedLog {
   // A record may be absent only if compaction has seen a later one with its key.
   void require_records(const Log& log) const {
     std::set<std::uint64_t> present;
-    Reader reader = log.reader({start_max});
+    Reader reader = log.reader({start_max}, {.visible = Visible::committed});
     for (const RecordView& record : reader) {
       const std::uint64_t offset = record.offset.value;
       if (!present.empty() && offset <= *present.rbegin()) FAIL("out of order: " << offset);

@@ -69,5 +69,35 @@ TEST_CASE("copy on write: a full btrfs is no_space, and appends resume",
     CHECK(status == 0);
 }
 
+TEST_CASE("copy on write: a btrfs quota is no_space, and a trim leaves it",
+          "[recovery][btrfs][linux]") {
+  const std::string quota = GENERATE("13M", "33M");
+  CAPTURE(quota);
+  const TempDir directory;
+  Child child([&](const PipeEnd&, const PipeEnd&) {
+    if (!enter_small_btrfs(directory.path(), false) ||
+        !run_quietly("rm ballast && btrfs quota enable . && btrfs subvolume create limited && "
+                     "btrfs qgroup limit " +
+                     quota + " limited && btrfs filesystem sync ."))
+      return cannot_mount;
+    Log log = Log::open("limited/log").value();
+    const std::string value(1000, 'x');
+    for (int round = 0; round < 2; ++round) {
+      const Offset begin = log.end_offset();
+      Result<Offset> last = begin;
+      while (last) last = append_text(log, value, {.ack = Ack::os});
+      if (last.error() != Errc::no_space || !log.sync()) return 1;
+      if (log.end_offset() - begin < 2000) return 2;
+      if (!log.truncate_prefix(log.end_offset())) return 3;
+    }
+    return log.close() ? 0 : 4;
+  });
+  const int status = child.wait();
+  if (status == cannot_mount)
+    WARN("skipped: btrfs cannot be mounted here");
+  else
+    CHECK(status == 0);
+}
+
 }  // namespace
 }  // namespace varve::test

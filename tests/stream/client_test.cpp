@@ -113,6 +113,63 @@ TEST_CASE("clients: a consumer follows new partitions and a topic that is create
   CHECK(take(consumer, 3) == Strings{"d", "e", "f"});
 }
 
+TEST_CASE("clients: a partition that is added later is read from its start") {
+  Rig rig;
+  rig.create();
+  Consumer consumer =
+      rig.broker->consumer({"t"}, {.group = GENERATE("", "g"), .start = Start::latest}).value();
+  rig.broker->alter_topic("t", {.partitions = 2}).value();
+  rig.produce(batch_of({"a"}), {"t", 1});
+  CHECK(take(consumer, 1) == Strings{"a"});
+}
+
+TEST_CASE("clients: a trim stops only its partition, until the consumer accepts the loss") {
+  Rig rig;
+  rig.create("t", 2);
+  rig.produce(batch_of({"a", "b", "c"}));
+  Consumer consumer = rig.broker->consumer({"t"}).value();
+  rig.ask(DeleteRecords{TopicPartition{"t", 0}, 2}).status.result().value();
+  const auto refused = consumer.next(patience);
+  REQUIRE(code_of(refused) == Errc::offset_out_of_range);
+  CHECK(refused.error().available_offsets() == OffsetRange{{2}, {3}});
+
+  rig.produce(batch_of({"other"}), {"t", 1});
+  for (bool has_other = false; !has_other;) {
+    const auto message = consumer.next(patience);
+    has_other = message.has_value();
+    CHECK((has_other ? message.value().value().partition == 1
+                     : code_of(message) == Errc::offset_out_of_range));
+  }
+  REQUIRE(consumer.resume_points() == std::vector<Location>{{"t", 0, {2}}});
+  consumer.seek(consumer.resume_points().front()).value();
+  CHECK(consumer.resume_points().empty());
+  CHECK(take(consumer, 1) == Strings{"c"});
+}
+
+TEST_CASE("clients: a committed offset beyond the end stays an error when the partition grows") {
+  Rig rig;
+  rig.create();
+  rig.produce(batch_of({"a"}));
+  REQUIRE(rig.ask(CommitOffsets{{"g"}, {{{"t", 0}, 2}}}).error == Errc::none);
+  Consumer consumer = rig.broker->consumer({"t"}, {.group = "g"}).value();
+  CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
+  rig.produce(batch_of({"b", "c"}));
+  CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
+  REQUIRE(consumer.resume_points() == std::vector<Location>{{"t", 0, {1}}});
+  consumer.seek(consumer.resume_points().front()).value();
+  CHECK(take(consumer, 2) == Strings{"b", "c"});
+}
+
+TEST_CASE("clients: a consumer of a closed broker returns nothing that it had fetched") {
+  Rig rig;
+  rig.create();
+  rig.produce(batch_of({"a", "b"}));
+  Consumer consumer = rig.broker->consumer({"t"}).value();
+  CHECK(take(consumer, 1) == Strings{"a"});
+  rig.broker->close().value();
+  CHECK(code_of(consumer.next(0ms)) == Errc::broker_not_available);
+}
+
 TEST_CASE("clients: members of a group share partitions and continue at its offsets") {
   Rig rig;
   rig.create("t", 4);

@@ -103,7 +103,7 @@ TEST_CASE("invariants: a coordinator stops before it gives a producer id to a se
   rig.create();
   TransactionalClient first(rig, "first");
   rig.broker.reset();
-  Log::open(rig.volume->folder("_metadata")).value().append({bytes("producer_ids")}).value();
+  Log::open(rig.volume->folder("_metadata")).value().append({.key = "producer_ids"}).value();
   rig.restart();
   CHECK(rig.ask(InitProducer{"second"}).status.code == Errc::coordinator_not_available);
   CHECK(events->count("invariant_violated") == 1);

@@ -119,12 +119,12 @@ inline void check_search_from_newest(ServiceCalls& rig) {
   Strings values;  // the timestamp is the index
   std::size_t stored_bytes = 0;
   for (int batches = 0; batches < 90; ++batches) {
-    const std::size_t padding = batches % 30 < 10 ? 20'000 : 0;
+    const std::string padding(batches % 30 < 10 ? 20'000 : 0, '.');
     BatchBuilder batch;
     for (auto left = 1 + random() % 20; left > 0; --left) {
       const Timestamp time{Millis(std::ssize(values))};
       values.push_back(std::to_string(values.size()));
-      batch.add({bytes(std::string(padding, '.')), bytes(values.back())}, time);
+      batch.add({bytes(padding), bytes(values.back())}, time);
     }
     stored_bytes += batch.size_bytes();
     const auto partition = static_cast<std::int32_t>(random() % 3);

@@ -19,6 +19,7 @@
 #include "support/log_tools.hpp"
 #include "support/storage_files.hpp"
 #include "support/workload.hpp"
+#include "varve/detail/base/log_handle.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/environment.hpp"
@@ -234,7 +235,7 @@ struct ReadBack {
 inline ReadBack read_back(const Log& log, const std::vector<OwnedRecord>* known = nullptr) {
   ReadBack read;
   read.begin = log.start_offset().value;
-  Reader reader = log.reader({read.begin});
+  Reader reader = detail::reader_ignoring_close(log, {read.begin}, {.visible = Visible::committed});
   std::uint64_t expected = read.begin;
   bool told = false;
   for (;;) {

@@ -69,7 +69,7 @@ class Model {
 
   // The same for a read of [from, until).
   std::string difference_of_read(const Log& log, std::uint64_t from, std::uint64_t until) const {
-    Reader reader = log.reader({from}, {.until = Offset{until}});
+    Reader reader = log.reader({from}, {Offset{until}, Visible::committed});
     std::uint64_t offset = from;
     for (const RecordView& record : reader) {
       const std::string here = " at offset " + std::to_string(offset);

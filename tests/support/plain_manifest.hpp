@@ -21,6 +21,7 @@ inline std::vector<std::byte> encode_old_manifest(detail::Manifest manifest) {
   if (manifest.checkpoint) version = manifest_checkpoint_version;
   if (manifest.journal.lease != 0) version = manifest_journal_version;
   manifest.has_pins = false;
+  manifest.clock = {};
   std::vector<std::byte> file = encode_manifest(manifest);
   file.erase(file.begin() + static_cast<std::ptrdiff_t>(manifest_head_bytes(version)),
              file.begin() + static_cast<std::ptrdiff_t>(manifest_path_at));

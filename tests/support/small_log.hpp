@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 
 #include "support/workload.hpp"
 #include "varve/options.hpp"
@@ -35,6 +36,12 @@ inline Options small_log() {
   Options options;
   options.segment_bytes = small_segment;
   options.background = Background::manual;
+  return options;
+}
+
+// For a test that depends on which appends share a frame: a pause would end it.
+inline Options with_still_clock(Options options = small_log()) {
+  options.environment = std::make_shared<SettableEnvironment>();
   return options;
 }
 

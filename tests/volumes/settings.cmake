@@ -6,11 +6,12 @@ else()
   set_source_files_properties("${folder}/full_replicas_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 
+set(modules support kafka/clients cluster/clients)
+list(TRANSFORM modules PREPEND "${PROJECT_SOURCE_DIR}/tests/")
+list(JOIN modules ":" modules)
+
 if(TARGET varve_cli AND TARGET varve_kafka)
   set(VARVE_TEST_SYSTEM_PYTHON /usr/bin/python3 CACHE FILEPATH "A Python with the Kafka clients")
-  set(modules support kafka/clients cluster/clients)
-  list(TRANSFORM modules PREPEND "${PROJECT_SOURCE_DIR}/tests/")
-  list(JOIN modules ":" modules)
   set(broker_test "full volume: a broker leaves it by trimming a topic")
   add_test(NAME "${broker_test}" COMMAND "${VARVE_TEST_SYSTEM_PYTHON}" -B "${folder}/test_broker.py" -v)
   set_tests_properties(
@@ -24,5 +25,5 @@ if(TARGET varve_cli AND VARVE_PLATFORM STREQUAL "linux")
   set_tests_properties(
     "${command_test}"
     PROPERTIES LABELS volumes SKIP_REGULAR_EXPRESSION "OK .skipped" ENVIRONMENT
-               "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/cluster/clients")
+               "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${modules}")
 endif()

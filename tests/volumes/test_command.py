@@ -1,6 +1,5 @@
 """The command frees a real file system that is full, and needs no room for a copy."""
 
-import contextlib
 import itertools
 import os
 import shutil
@@ -10,8 +9,8 @@ import unittest
 from pathlib import Path
 
 import disks
+from full_volume import MIB, fill, fill_with_files
 
-MIB = 1 << 20
 RECORDS = 10_000  # 10 MB in one segment
 LINES = "".join(f"{number:01000}\n" for number in range(RECORDS))
 MOUNTS = {
@@ -27,25 +26,6 @@ def varve(*words, text=None):
                           capture_output=True)
     assert done.returncode == 0, done.stderr
     return done
-
-
-def fill(volume, left_bytes=0):
-    with (volume / "other").open("ab", buffering=0) as other, contextlib.suppress(OSError):
-        most = shutil.disk_usage(volume).free - max(left_bytes, MIB)
-        if most > 0:
-            os.posix_fallocate(other.fileno(), other.tell(), most)
-        while left_bytes == 0:
-            other.write(bytes(4096))
-
-
-def fill_with_files(volume):
-    """Until no file can be created either."""
-    for _ in range(3):
-        fill(volume)
-        subprocess.run(["sync", "--file-system", volume], check=True)
-    with contextlib.suppress(OSError):
-        for number in range(200):
-            (volume / f"small{number}").write_text("x")
 
 
 def used_bytes(log):

@@ -37,7 +37,7 @@ int varve_append_async(varve_log* log, const varve_record* records, size_t count
 
 /* Calls `ready` once: with VARVE_OK when reading is worth another try, or with CLOSED or FAILED.
  * Sets *watch, to NULL on an error. The watch may outlive the reader and the log.
- * Errors, after which `ready` is not called: that of the last read unless it was CORRUPT,
+ * Errors, after which `ready` is not called: that of the last read unless the reader has passed it,
  * OFFSET_OUT_OF_RANGE (the reader is at its `until`), an errno if no thread starts. */
 typedef struct varve_watch varve_watch;
 int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready, void* context,
@@ -57,7 +57,12 @@ void varve_watch_close(varve_watch* watch);
 typedef int (*varve_record_handler)(void* context, const varve_record_view* record);
 typedef int (*varve_restore_handler)(void* context, varve_checkpoint* checkpoint);
 
-/* Calls `handle` with each existing and future record from `from` on. `flags` is as for a reader.
+/* Lets retention overtake the subscription, which ends it. Otherwise a log that is open for writing
+ * keeps the records that were not delivered yet. */
+enum { VARVE_SUBSCRIBE_NO_PIN = 512 };
+
+/* Calls `handle` with each existing and future record from `from` on. `flags` is as for a reader that
+ * goes forwards, and may have VARVE_SUBSCRIBE_NO_PIN.
  * Unless `restore` is NULL, it receives a checkpoint that replaces undelivered records, and delivery
  * continues after that. Sets *subscription, to NULL on an error.
  * Errors: OFFSET_OUT_OF_RANGE, CLOSED, an errno. */
@@ -70,6 +75,11 @@ int varve_subscribe(const varve_log* log, uint64_t from, uint32_t flags,
  * Errors: CLOSED after the last record of a closed log, or that of a read or of the restore
  * handler. */
 int varve_subscription_status(const varve_subscription* subscription);
+
+/* Waits until it ends, for up to `timeout_ms` unless that is negative, and then returns
+ * varve_subscription_status: VARVE_OK after a timeout. Any thread, but not while another closes it.
+ * Errors: those of varve_subscription_status, INVALID_ARGUMENT (inside its own handler). */
+int varve_subscription_wait(const varve_subscription* subscription, int64_t timeout_ms);
 
 /* Ends and frees it; it may be NULL. Waits for a handler that another thread runs. */
 void varve_subscription_close(varve_subscription* subscription);

@@ -44,8 +44,8 @@ typedef struct varve_record_view {
   varve_bytes value;
   const varve_header* headers;
   size_t header_count;
-  int64_t timestamp_ms; /* The record's own, or the time of its append. */
-  int64_t append_time_ms;
+  int64_t timestamp_ms;   /* The record's own, or the time of its append. */
+  int64_t append_time_ms; /* When the log took it, to 25 ms. It never decreases. */
   uint32_t epoch; /* Rises when offsets may be used again: after a crash, truncation or restore. */
 } varve_record_view;
 
@@ -124,6 +124,10 @@ uint64_t varve_durable_offset(const varve_log* log);
 /* Sets *offset to that of the first record with a timestamp at or after `timestamp_ms`, or to the end
  * of the log if there is none. Errors: those of varve_reader_next. */
 int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset);
+
+/* The same by varve_record_view.append_time_ms, which the application cannot set.
+ * Errors: those of varve_reader_next. */
+int varve_find_append_time(const varve_log* log, int64_t append_time_ms, uint64_t* offset);
 
 /* Durably removes the records below `new_start`. Pins do not prevent it.
  * Errors: OFFSET_OUT_OF_RANGE above the end offset, INVALID_ARGUMENT above a checkpoint, FAILED,

@@ -16,19 +16,23 @@ extern "C" {
  * read it, or free it with varve_record_free, and it may outlive its log. A reader is faster for
  * consecutive records.
  * Errors: OFFSET_OUT_OF_RANGE (also if compaction has removed the record, or a replica has not
- * committed it), CORRUPT, UNSUPPORTED_FORMAT (a codec or key is missing), an errno. */
+ * committed it), CORRUPT, UNSUPPORTED_FORMAT (a codec or key is missing), TIMED_OUT (its append has
+ * waited for its sync for 3 s), CLOSED, an errno. */
 int varve_read_one(const varve_log* log, uint64_t offset, const varve_record_view** record);
 
 /* Frees a record from varve_read_one, which may be NULL. Never pass one that a reader or handler
  * lends. */
 void varve_record_free(const varve_record_view* record);
 
-/* A cursor over a log, for one thread at a time. It may outlive its log. */
+/* A cursor over a log, for one thread at a time. After varve_shutdown it returns the records that
+ * the log had, and then CLOSED. VARVE_END comes once more before that error if it has just returned
+ * a writer's last records, or has outlived its log. In a forked child, its reads return CLOSED. */
 typedef struct varve_reader varve_reader;
 
 enum {
-  VARVE_READ_DURABLE = 1,     /* Return only records that survive power loss. */
-  VARVE_READ_ACKNOWLEDGED = 4 /* Stop before a record whose append still waits for its sync. */
+  VARVE_READ_DURABLE = 1, /* Return only records that survive power loss. */
+  VARVE_READ_ACKNOWLEDGED =
+      4 /* The default: stop before a record whose append waits for its sync. */
 };
 
 /* Reads the records below `from` in descending order, down to the start of the log. If `from` is
@@ -59,10 +63,10 @@ void varve_reader_close(varve_reader* reader);
  * If there is no record yet, waits up to `timeout_ms`, without a limit if that is negative, and then
  * returns VARVE_END. A later call returns what has been appended since.
  *
- * Errors: CORRUPT (the next call continues after the damage), OFFSET_OUT_OF_RANGE (seek to continue),
- * UNSUPPORTED_FORMAT, an errno. Unless `timeout_ms` is 0, also CLOSED or FAILED once every record has
- * been read and no more can come. At the end of a read-only log that lacks its journal, CORRUPT once
- * and then FAILED. */
+ * Errors: CORRUPT (a named reader stays before the damage until you seek; any other continues after
+ * it), OFFSET_OUT_OF_RANGE (seek to continue), UNSUPPORTED_FORMAT, an errno. Once every record has
+ * been read and no more can come: CLOSED, or FAILED unless `timeout_ms` is 0. If the end of a
+ * read-only log is lost, a reader without a name gets CORRUPT once and then FAILED. */
 int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
 
 /* Moves the reader, so that it reads `offset` next.
@@ -71,6 +75,10 @@ int varve_reader_seek(varve_reader* reader, uint64_t offset);
 
 /* The offset that the reader reads next; 0 if `reader` is NULL. */
 uint64_t varve_reader_offset(const varve_reader* reader);
+
+/* 1 if no record is left to come, because the reader is at its `until`, or has read newest first to
+ * the start. Otherwise 0, and VARVE_END was a timeout. Errors: none; NULL gives 0. */
+int varve_reader_at_end(const varve_reader* reader);
 
 /* Waits until a reader at `offset` has something to read, or returns VARVE_END after `timeout_ms`;
  * a negative one has no limit. `flags` is as for a reader that goes forwards. It needs no reader, so other threads can
@@ -88,7 +96,7 @@ enum { VARVE_COMMIT_OS = 256 };
 /* Opens a reader whose position the log stores. An existing name resumes at its last commit. A new
  * one is stored at once, at the offset `start` or at VARVE_FROM_START. `name` and `expire_after_ms`
  * are as for varve_pin_set, but a position does not expire while its reader waits for records.
- * It reads as with VARVE_READ_ACKNOWLEDGED. `flags` may have VARVE_READ_DURABLE and VARVE_COMMIT_OS.
+ * `flags` may have VARVE_READ_DURABLE and VARVE_COMMIT_OS.
  * Sets *reader, to NULL on an error.
  *
  * A position holds back retention and the setting delete_consumed. A read-only log needs write access

@@ -28,8 +28,8 @@ void varve_shared_reader_close(varve_shared_reader* reader);
  * varve_job_free. If there is no record yet, waits up to `timeout_ms`, without a limit if that is
  * negative, and then returns VARVE_END.
  *
- * Errors: CORRUPT (each thread learns of the damage, and one that then calls again skips it for the
- * whole pool), CLOSED (also after varve_shared_reader_stop), and those of varve_reader_next and
+ * Errors: CORRUPT (the pool stays before the damage until varve_shared_reader_skip_to passes
+ * it), CLOSED (also after varve_shared_reader_stop), and those of varve_reader_next and
  * varve_reader_commit.
  * After -ENOMEM a job may have been taken, which then stays unfinished. */
 int varve_shared_reader_take(varve_shared_reader* reader, int64_t timeout_ms,
@@ -44,6 +44,11 @@ void varve_job_free(const varve_record_view* job);
  * Errors: INVALID_ARGUMENT (the job was not taken, or is done already), and those of
  * varve_reader_commit. After these the job counts as done, and a later call repeats the commit. */
 int varve_shared_reader_done(varve_shared_reader* reader, uint64_t offset);
+
+/* Gives up the records below `offset` that were not taken yet, such as damaged or deleted ones. Every
+ * thread that got the error may do so. The next take or done commits the new position.
+ * Errors: OFFSET_OUT_OF_RANGE (`offset` is above the log's end, or the suffix was truncated). */
+int varve_shared_reader_skip_to(varve_shared_reader* reader, uint64_t offset);
 
 /* Makes running and later calls of varve_shared_reader_take return CLOSED. `reader` may be NULL. */
 void varve_shared_reader_stop(varve_shared_reader* reader);

@@ -17,8 +17,8 @@
 
 namespace varve::inline v0::stream {
 
-// Where to begin in a partition without a committed offset, and where to continue when retention
-// has deleted the next record.
+// Where to begin in a partition without a committed offset. A partition that is created after the
+// Consumer is read from its start.
 enum class Start : std::uint8_t { earliest, latest };
 
 struct ConsumerOptions {
@@ -44,8 +44,13 @@ class VARVE_EXPORT Consumer {
   // of next() or seek(). Rebalances happen inside this call; after one, reading continues at the
   // group's committed offsets.
   //
-  // Errors: Errc::storage_error names a damaged partition. The other partitions continue with the
-  // next call; seek() to the end of Error::damaged_offsets() to continue that one.
+  // Errors of one partition, which name it and its offsets:
+  // - Errc::offset_out_of_range: retention or a trim has passed the position, or the partition ends
+  //   before it.
+  // - Errc::storage_error: the next records are damaged.
+  //
+  // The position then stays, and the error repeats about once a second while the other partitions
+  // continue. To accept the loss, seek() to each of resume_points().
   //
   // In a cluster, a partition without a leader returns no records. A fail-over can delay this call
   // beyond `timeout`, by up to 30 seconds while it looks up where a partition begins.
@@ -69,7 +74,7 @@ class VARVE_EXPORT Consumer {
   // not assigned to this consumer. A group assigns partitions during next().
   //
   // While `to` is beyond the partition's end, next() reports Errc::offset_out_of_range about once a
-  // second, and the position stays. Below its start, ConsumerOptions::start applies.
+  // second, and the position stays.
   Result<void> seek(const Location& to);
 
   // Durably stores positions() as the group's offsets. Errors: Errc::invalid_group_id without a
@@ -84,6 +89,10 @@ class VARVE_EXPORT Consumer {
 
   // For each assigned partition, the offset after the records that next() has returned.
   std::vector<Location> positions() const;
+
+  // For each partition that next() has found stopped by a loss, the nearest offset at which it can
+  // continue: after the deleted or damaged offsets, or where it ended when it had become shorter.
+  std::vector<Location> resume_points() const;
 
   struct Impl;
 

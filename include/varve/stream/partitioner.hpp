@@ -14,7 +14,7 @@ namespace varve::inline v0::stream {
 using Partitioner = std::function<std::uint32_t(const Record&, std::uint32_t partitions)>;
 
 // The partition that Kafka's Java client chooses for `key`: murmur2, modulo `partitions`.
-VARVE_EXPORT std::uint32_t partition_for_key(Bytes key, std::uint32_t partitions) noexcept;
+VARVE_EXPORT std::uint32_t partition_for_key(AnyBytes key, std::uint32_t partitions) noexcept;
 
 // partition_for_key() for records with a key, and sticky() for the others.
 VARVE_EXPORT Partitioner key_hash();

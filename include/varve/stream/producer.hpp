@@ -63,7 +63,7 @@ class VARVE_EXPORT Producer {
   // In a cluster the record is stored once, also if the leader changes meanwhile. Retries end after
   // 30 seconds: with Errc::request_timed_out if the record may be stored, and otherwise with
   // Errc::leader_not_available, Errc::not_leader_or_follower or Errc::not_enough_replicas.
-  Result<Location> append(std::string_view topic, const Record& record);
+  Result<Location> append(std::string_view topic, const AnyRecord& record);
 
   // Appends records, such as those of a Batch, and returns their locations in the same order. The
   // records that go to one partition are stored atomically, and together must fit the topic's
@@ -87,11 +87,11 @@ class VARVE_EXPORT Producer {
   // Errc::invalid_txn_state (the producer is transactional), Errc::broker_not_available (also while the
   // Producer is destroyed), or an error of the partitioner or the codec. A call from a handler also
   // returns any other error that occurs at once.
-  Result<void> append_async(std::string_view topic, const Record& record, AppendHandler done);
+  Result<void> append_async(std::string_view topic, const AnyRecord& record, AppendHandler done);
 
   // Copies the record into a batch, which is written when it is full or by flush(). There is no
   // timer. An error in writing it is returned by the next flush().
-  Result<void> send(std::string_view topic, const Record& record);
+  Result<void> send(std::string_view topic, const AnyRecord& record);
 
   // Writes all batches, waits for them, and returns the first error since the last flush(). If
   // several threads have sent records since then, each gets that error from its own next flush().

@@ -91,13 +91,27 @@ Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& 
   options.progress = [&](std::uint64_t done, std::uint64_t total) { line.update(done, total); };
   if (command.roll)
     if (const auto rolled = log.roll(); !rolled) return rolled.error();
+  if (!command.keep_bytes) return archive.push(log, options);
   auto report = archive.push(log, options);
-  if (!report || !command.keep_bytes) return report;
+  // A new pin needs disk space. It can wait until that is free, because this is the log's writer.
+  const bool pins_later = !report && report.error() == Errc::no_space && !command.pin.empty() &&
+                          !log.find_pin(command.pin).value_or(std::nullopt);
+  if (pins_later) {
+    options.pin = {};
+    report = archive.push(log, options);
+  }
+  if (!report) return report;
   // Retention deletes the segments, because it respects the log's own pins too.
-  const auto archived = log.pin(std::max(archive.offsets().end, log.start_offset()));
+  const Offset end = std::max(archive.offsets().end, log.start_offset());
+  const auto archived = log.pin(end);
   if (!archived) return archived.error();
   auto trimmed = log.set_retention({.bytes = std::max<std::uint64_t>(*command.keep_bytes, 1)});
+  const Offset start = log.start_offset();
   if (trimmed) trimmed = log.tick();
+  // It also prepares the next segment, for which a full disk has had no room.
+  if (!trimmed && trimmed.error() == Errc::no_space && log.start_offset() > start) trimmed = {};
+  if (trimmed && pins_later)
+    if (const auto pinned = log.pin(command.pin, end); !pinned) return pinned.error();
   if (trimmed) trimmed = log.close();
   if (!trimmed) return trimmed.error();
   return report;

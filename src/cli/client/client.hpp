@@ -76,8 +76,9 @@ class Client {
     rd_kafka_type_t type = RD_KAFKA_PRODUCER;
     std::map<std::string, std::string> properties{};
     std::function<void(const rd_kafka_message_t&)> on_delivery{};
-    // Called with the new assignment, or with null before the old one is revoked.
-    std::function<void(const rd_kafka_topic_partition_list_t*)> on_rebalance{};
+    // Called with the new assignment, or with null before the old one is revoked. It may set the
+    // offsets at which the partitions begin.
+    std::function<void(rd_kafka_topic_partition_list_t*)> on_rebalance{};
   };
 
   // Returns once a broker has sent metadata. It waits for a starting broker, but a refused

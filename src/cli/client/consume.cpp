@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "client.hpp"
+#include "common/missing_offsets.hpp"
 #include "damage.hpp"
 #include "held_back.hpp"
 #include "offset_queries.hpp"
@@ -52,7 +53,7 @@ Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers
       headers.push_back({name, field(value, size)});
   }
   Record record{field(message.key, message.key_len), field(message.payload, message.len), headers};
-  if (const std::int64_t time = rd_kafka_message_timestamp(&message, nullptr); time >= 0)
+  if (const std::int64_t time = rd_kafka_message_timestamp(&message, nullptr); time != -1)
     record.timestamp = Timestamp(std::chrono::milliseconds(time));
   return record;
 }
@@ -70,7 +71,7 @@ class TopicReader {
 
  private:
   struct Position {
-    std::optional<std::int64_t> next{};  // in a group, unknown until the first record
+    std::optional<std::int64_t> next{};  // without a commit, unknown until the first record
     bool at_end = false;
     std::optional<ConsumeClock::time_point> idle_since{};  // the first check after its last record
     std::string obstacle{};
@@ -98,7 +99,9 @@ class TopicReader {
   void check_stalled();
   void check_held_back();
   void stop_reading(const TopicPartition& id);
-  void on_rebalance(const rd_kafka_topic_partition_list_t* assigned);
+  std::string way_to(const TopicPartition& id, std::int64_t offset) const;
+  Result<void> stop_at_missing(const TopicPartition& id, std::int64_t offset);
+  void on_rebalance(rd_kafka_topic_partition_list_t* assigned);
   Result<void> commit();
   void close();
 
@@ -106,6 +109,7 @@ class TopicReader {
   Output output_;
   RecordPrinter printer_{request_.output, output_};
   std::vector<Header> headers_;
+  PartitionOffsets first_partitions_;          // those that existed at the start
   PartitionOffsets until_;                     // partitions that are absent have no limit
   std::map<TopicPartition, Position> active_;  // assigned, and not yet read to their limit
   std::optional<TimeRangePlan> time_range_;
@@ -115,9 +119,10 @@ class TopicReader {
   ConsumeClock::time_point next_refresh_;
   ConsumeClock::time_point next_stall_check_;
   bool warned_disconnected_ = false;
-  bool met_damage_ = false;
+  bool met_loss_ = false;
+  Result<void> positioned_;  // whether the last rebalance has found the group's offsets
   std::vector<std::string> names_;
-  std::optional<TopicWatch> watch_;  // with --follow
+  std::optional<TopicWatch> watch_;
   bool must_reopen_ = false;
   bool reopened_ = false;
   PartitionOffsets resume_;     // without a group: where to continue after reopen()
@@ -141,12 +146,10 @@ Result<void> TopicReader::connect(const Connection& connection) {
       {"receive.message.max.bytes", std::to_string(INT32_MAX)},
       {"isolation.level", request_.uncommitted ? "read_uncommitted" : "read_committed"}};
   if (in_group()) {
-    settings.properties["auto.offset.reset"] =
-        std::holds_alternative<End>(request_.from) && !reopened_ ? "latest" : "earliest";
     settings.properties.insert({{"group.id", request_.group},
                                 {"session.timeout.ms", "10000"},
                                 {"heartbeat.interval.ms", "1000"}});
-    settings.on_rebalance = [this](const auto* assigned) { on_rebalance(assigned); };
+    settings.on_rebalance = [this](auto* assigned) { on_rebalance(assigned); };
   }
   auto client = Client::connect(connection, std::move(settings));
   if (!client.has_value()) return client.error();
@@ -158,15 +161,16 @@ Result<void> TopicReader::start() {
   auto names = request_.topics.resolve(*client_, waits());
   if (!names) return names.error();
   names_ = *std::move(names);
+  watch_.emplace(client_->connection(), names_,
+                 request_.topics.regex && waits() ? *request_.topics.filter() : nullptr);
+  watch_->check();
   if (request_.follow) {
-    watch_.emplace(client_->connection(), names_,
-                   request_.topics.regex && waits() ? *request_.topics.filter() : nullptr);
-    watch_->check();
     names_ = watch_->existing();
     if (names_.empty()) complain("warning: " + request_.topics.no_match().context());
   }
   const auto partitions = client_->partitions(names_, request_.partition);
   if (!partitions) return partitions.error();
+  first_partitions_ = *partitions;
   const Result<PartitionRanges> ranges = ranges_of(*client_, *partitions);
   if (!ranges) return ranges.error();
   if (!request_.follow) until_ = ranges->end;
@@ -224,7 +228,9 @@ Result<void> TopicReader::start_next_topics() {
   return {};
 }
 
-void TopicReader::on_rebalance(const rd_kafka_topic_partition_list_t* assigned) {
+// auto.offset.reset would also apply where a committed offset is gone, so each partition gets its
+// start here.
+void TopicReader::on_rebalance(rd_kafka_topic_partition_list_t* assigned) {
   if (const Result<void> committed = commit(); !committed)
     complain("warning: " + committed.error().context());
   uncommitted_.clear();
@@ -232,8 +238,24 @@ void TopicReader::on_rebalance(const rd_kafka_topic_partition_list_t* assigned) 
   assigned_ = assigned != nullptr;
   last_event_ = ConsumeClock::now();
   if (assigned == nullptr) return;
-  for (const auto& one : span_of(assigned->elems, assigned->cnt))
-    active_[{one.topic, one.partition}] = {};
+  const auto code = assigned->cnt == 0
+                        ? RD_KAFKA_RESP_ERR_NO_ERROR
+                        : rd_kafka_committed(client_->handle(), assigned, client_->timeout_ms());
+  constexpr std::string_view what = "cannot read the offsets of the group";
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
+    positioned_ = client_->failure(what, code);
+  else if (const auto offsets = from_kafka(assigned, what); !offsets)
+    positioned_ = offsets.error();
+  const bool from_end = std::holds_alternative<End>(request_.from) && !reopened_;
+  for (auto& one : span_of(assigned->elems, assigned->cnt)) {
+    const TopicPartition id{one.topic, one.partition};
+    Position& position = active_[id];
+    if (one.offset >= 0)
+      position.next = one.offset;
+    else  // all records of a partition that was added since the start are new
+      one.offset = from_end && first_partitions_.contains(id) ? RD_KAFKA_OFFSET_END
+                                                              : RD_KAFKA_OFFSET_BEGINNING;
+  }
 }
 
 // Commits only what was written out, so a record may be printed twice but is never skipped.
@@ -264,13 +286,17 @@ Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
   const bool at_end = message.err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
   if (message.err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED) return {};  // it joins again
   const bool failed = message.err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end;
-  if (watch_ && (failed || watch_->is_due(topic_check_interval))) check_topics();
+  if (failed || watch_->is_due(topic_check_interval)) check_topics();
   if (waits() && is_missing_topic(message.err)) must_reopen_ = true;
   if (must_reopen_) return {};
-  if (failed) return kafka_error("cannot read", message.err, rd_kafka_message_errstr(&message));
+  const bool is_missing = message.err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET &&
+                          message.rkt != nullptr && message.offset >= 0;
+  if (failed && !is_missing)
+    return kafka_error("cannot read", message.err, rd_kafka_message_errstr(&message));
   const TopicPartition id{rd_kafka_topic_name(message.rkt), message.partition};
   const auto position = active_.find(id);
   if (position == active_.end()) return {};
+  if (is_missing) return stop_at_missing(id, message.offset);
   warned_disconnected_ = false;
   const std::int64_t until = until_.contains(id) ? until_.at(id) : INT64_MAX;
   // At the end, this skips transaction markers, and makes --from end stick for a new group.
@@ -300,25 +326,39 @@ void TopicReader::stop_reading(const TopicPartition& id) {
   rd_kafka_pause_partitions(client_->handle(), to_kafka({{id, 0}}).get());
 }
 
+// What a user does who accepts that the partition continues at `offset`.
+std::string TopicReader::way_to(const TopicPartition& id, std::int64_t offset) const {
+  if (!in_group()) return fmt::format("use --partition {} --from {}", id.partition, offset);
+  return fmt::format("run 'varve group reset {} --topic {} --partition {} --to {}'", request_.group,
+                     id.topic, id.partition, offset);
+}
+
+// No repair brings these records back, so a command that waits for new ones ends too.
+Result<void> TopicReader::stop_at_missing(const TopicPartition& id, std::int64_t offset) {
+  const Result<PartitionRanges> ranges = ranges_of(*client_, {{id, 0}});
+  if (!ranges) return ranges.error();
+  const std::int64_t start = ranges->start.at(id);
+  const std::int64_t end = std::max(start, ranges->end.at(id));
+  stop_reading(id);
+  if (request_.until && offset < start && until_.contains(id) && offset >= until_.at(id)) return {};
+  const std::string message = fmt::format(
+      "cannot read partition {} of topic '{}': {}; to go on, {}", id.partition, id.topic,
+      common::missing_offsets(offset, start, end), way_to(id, std::clamp(offset, start, end)));
+  output_.flush();
+  if (request_.follow) return Error(Errc::corrupt, message);
+  complain(message);
+  met_loss_ = true;
+  return {};
+}
+
 // The partitions that have delivered nothing since the last call, with their next offsets.
 PartitionOffsets TopicReader::stalled_partitions() {
   PartitionOffsets stalled;
-  PartitionOffsets unknown;
   for (auto& [id, position] : active_) {
-    if (!position.idle_since) {
+    if (!position.idle_since)
       position.idle_since = ConsumeClock::now();
-    } else if (!position.at_end) {
-      (position.next ? stalled : unknown)[id] = position.next.value_or(0);
-    }
-  }
-  if (unknown.empty()) return stalled;
-  const KafkaPartitions list = to_kafka(unknown);
-  if (rd_kafka_committed(client_->handle(), list.get(), client_->timeout_ms()) !=
-      RD_KAFKA_RESP_ERR_NO_ERROR)
-    return stalled;
-  for (const auto& one : span_of(list->elems, list->cnt)) {
-    if (one.offset >= 0 || !std::holds_alternative<End>(request_.from))
-      stalled[{one.topic, one.partition}] = std::max<std::int64_t>(one.offset, 0);
+    else if (!position.at_end && (position.next || !std::holds_alternative<End>(request_.from)))
+      stalled[id] = position.next.value_or(0);
   }
   return stalled;
 }
@@ -341,15 +381,12 @@ void TopicReader::check_stalled() {
         fmt::format("{}cannot read partition {} of topic '{}': {}",
                     ends ? "" : "warning: ", id.partition, id.topic, obstacle.text);
     if (ahead) message += fmt::format(", and reading stopped at offset {}", stalled.at(id));
-    if (obstacle.is_damage) {
-      message += "; the broker's log has the cause. To read on after them, ";
-      message += in_group()
-                     ? "move the group with 'varve group reset'"
-                     : fmt::format("use --partition {} --from {}", id.partition, obstacle.end);
-    }
+    if (obstacle.is_damage)
+      message +=
+          "; the broker's log has the cause. To read on after them, " + way_to(id, obstacle.end);
     output_.flush();
     complain(message);
-    met_damage_ = met_damage_ || ends;
+    met_loss_ = met_loss_ || ends;
     if (ends) stop_reading(id);
   }
   if (request_.follow && !request_.uncommitted) check_held_back();
@@ -383,7 +420,7 @@ void TopicReader::check_held_back() {
 Result<void> TopicReader::between_records(bool idle) {
   if (!in_group()) rd_kafka_poll(client_->handle(), 0);
   if (idle && !warned_disconnected_ && ConsumeClock::now() >= next_stall_check_) check_stalled();
-  if (watch_ && watch_->is_due(std::chrono::seconds(1))) check_topics();
+  if (watch_->is_due(std::chrono::seconds(1))) check_topics();
   if (finished() || must_reopen_) return {};
   const ConsumeClock::time_point now = ConsumeClock::now();
   if (!request_.follow) {
@@ -412,12 +449,14 @@ bool TopicReader::finished() const {
 }
 
 void TopicReader::check_topics() {
-  if (!watch_) return;
   for (const auto& [name, change] : watch_->check()) {
+    const auto in_topic = [&topic = name](const auto& entry) { return entry.first.topic == topic; };
+    if (change != TopicWatch::Change::appeared) std::erase_if(uncommitted_, in_topic);
+    const bool is_read = !waits() && assigned_ && std::ranges::none_of(active_, in_topic) &&
+                         std::ranges::none_of(unstarted_, in_topic);
+    if (is_read) continue;
     must_reopen_ = true;
     if (change == TopicWatch::Change::appeared) continue;
-    const auto in_topic = [&topic = name](const auto& entry) { return entry.first.topic == topic; };
-    std::erase_if(uncommitted_, in_topic);
     output_.flush();
     if (change == TopicWatch::Change::deleted) {
       complain(fmt::format("warning: topic '{}' was deleted{}", name,
@@ -464,7 +503,9 @@ Result<void> TopicReader::read_all(const Connection& connection) {
     VARVE_CLI_TRY(read_until_change(stop));
   }
   for (int failures = 0; must_reopen_ && !stop.requested() && output_.open();) {
-    if (!waits()) return broker_error("cannot read up to --until, because the records are gone");
+    if (!waits())
+      return broker_error(
+          "cannot read to the end, because the records are gone; run the command again");
     if (const Result<void> opened = reopen(connection); !opened) {
       // The first attempt may meet a node that has yet to learn of the change.
       if (++failures == 2) complain("warning: " + opened.error().context());
@@ -506,6 +547,11 @@ Result<void> TopicReader::read_until_change(const StopSignals& stop) {
       last_event_ += ConsumeClock::now() - before;
     }
     if (idle && !finished()) message = poll(100);
+    if (!positioned_) {
+      if (!waits()) return positioned_;
+      complain("warning: " + std::exchange(positioned_, {}).error().context());
+      must_reopen_ = true;
+    }
     if (message) {
       ++messages;
       message_bytes += message->len + message->key_len;
@@ -543,7 +589,7 @@ Exit TopicReader::run(const Connection& connection) {
   close();
   if (is_at_end && !request_.uncommitted) tell_of_early_stop(connection, until_, "--uncommitted");
   Exit exit = done ? Exit::ok : fail_request(done.error());
-  if (met_damage_) exit = Exit::corrupt;
+  if (met_loss_) exit = Exit::corrupt;
   if (!committed) exit = fail_request(committed.error());
   return output_.finish(exit);
 }

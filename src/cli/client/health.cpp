@@ -71,6 +71,10 @@ class HealthReport {
     if (!nodes->has_diagnosis)
       return broker_error("the broker's release is too old for this command; upgrade it");
     outage_.clear();
+    // No finding, because it lasts as long as the directory, and would hide those that begin.
+    if (nodes->file_system_risk)
+      complain("note: the node that answered is outside the fault model: " +
+               *nodes->file_system_risk);
     VARVE_CLI_TRY(add_all(*nodes));
     if (std::ranges::count(nodes->findings, "unavailable", &Finding::check) != 0) return {};
     wire::MetadataRequest of_no_topic;

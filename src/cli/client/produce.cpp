@@ -1,6 +1,7 @@
 // varve produce: sends standard input to a topic, and prints where each record was stored.
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <chrono>
 #include <deque>
 
@@ -27,10 +28,18 @@ struct ProduceRequest {
   bool tombstones = false;
 };
 
-// kcat writes NAME=VALUE, and rpk NAME:VALUE.
+// kcat writes NAME=VALUE, and rpk NAME:VALUE. A name such as ce:type may have a colon too.
 Result<void> add_header_flag(ProduceRequest& request, const std::string& text) {
-  const std::size_t split = text.find_first_of("=:");
+  std::size_t split = text.find_first_of("=:");
   if (text.empty() || split == 0) return bad_value(text, "has no name; give NAME=VALUE");
+  const auto name_end = std::ranges::find_if_not(text, [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '_' || c == '.' || c == '-' || c == ':';
+  });
+  const auto equals = static_cast<std::size_t>(name_end - text.begin());
+  // At the end of the text, it may be the padding of base64.
+  if (name_end != text.end() && *name_end == '=' &&
+      text.find_first_not_of('=', equals) != std::string::npos)
+    split = equals;
   request.headers.push_back({text.substr(0, split)});
   if (split != std::string::npos) request.headers.back().value = text.substr(split + 1);
   return {};

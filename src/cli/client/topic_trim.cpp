@@ -9,6 +9,7 @@
 #include "leader_retry.hpp"
 #include "positions.hpp"
 #include "report.hpp"
+#include "topic_configs.hpp"
 
 namespace varve::cli {
 namespace {
@@ -70,6 +71,35 @@ void announce_topic_trim(const TopicTrimRequest& request, const PartitionRanges&
                        counted(static_cast<std::uint64_t>(held), "offset")));
 }
 
+// A point before the data deletes nothing, and a past time after it deletes all, as a nightly job needs.
+Result<void> check_within_data(const Place& place, const PartitionRanges& ranges,
+                               const PartitionOffsets& before) {
+  const auto* time = std::get_if<Timestamp>(&place);
+  for (const auto& [id, offset] : before) {
+    const std::int64_t start = ranges.start.at(id);
+    const std::int64_t end = ranges.end.at(id);
+    const bool is_beyond =
+        time != nullptr ? is_in_future(*time) && offset >= end && start < end : offset > end;
+    if (is_beyond)
+      return broker_error(fmt::format(
+          "--before: {} is beyond the end of partition {} of {}, which has offsets [{}, {}); give "
+          "an earlier point, 'end' or --partition",
+          in_words(place), id.partition, id.topic, start, end));
+  }
+  return {};
+}
+
+// So that no plan is printed that the broker would refuse. Trimming needs no right to read settings.
+Result<void> check_policy(const Client& client, const std::string& topic) {
+  const Result<DescribedConfigs> configs = configs_of(client, topic);
+  if (!configs || !configs->all.contains("cleanup.policy") ||
+      configs->all.at("cleanup.policy").find("delete") != std::string::npos)
+    return {};
+  return broker_error(fmt::format(
+      "cannot trim topic '{}': its cleanup.policy lacks 'delete'; see 'varve topic describe'",
+      topic));
+}
+
 Result<void> trim_topic(const Client& client, const TopicTrimRequest& request, Report& report) {
   const Result<PartitionOffsets> partitions = client.partitions({request.topic}, request.partition);
   if (!partitions) return partitions.error();
@@ -77,13 +107,9 @@ Result<void> trim_topic(const Client& client, const TopicTrimRequest& request, R
   if (!ranges) return ranges.error();
   Result<PartitionOffsets> before = resolve_place(client, *ranges, request.before);
   if (!before) return before.error();
-  for (auto& [id, offset] : *before) {
-    if (std::holds_alternative<Offset>(request.before) && offset > ranges->end.at(id))
-      return broker_error(fmt::format(
-          "--before {}: partition {} of {} ends at offset {}; give another offset or --partition",
-          offset, id.partition, id.topic, ranges->end.at(id)));
-    offset = std::max(offset, ranges->start.at(id));
-  }
+  VARVE_CLI_TRY(check_within_data(request.before, *ranges, *before));
+  for (auto& [id, offset] : *before) offset = std::max(offset, ranges->start.at(id));
+  VARVE_CLI_TRY(check_policy(client, request.topic));
   announce_topic_trim(request, *ranges, *before);
   PartitionOffsets trimmed;
   Result<void> done;

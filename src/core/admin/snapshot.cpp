@@ -616,7 +616,7 @@ Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
 Result<SnapshotReport> restore(const std::filesystem::path& backup, const std::filesystem::path& to,
                                const RestoreOptions& options) {
   const auto source = open_file_storage(backup, false);
-  const auto target = source ? open_file_storage(to, true, options.file_mode) : source;
+  const auto target = source ? open_restore_target(to, options.file_mode) : source;
   if (target) return restore(**source, **target, options);
   detail::EventLog(options.logger, to.string())
       .write_error(detail::events::restore_failed, target.error(), backup.string());

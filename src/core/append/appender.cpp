@@ -49,6 +49,8 @@ inline bool Appender::joins(std::uint64_t bytes, std::uint64_t count) const noex
         core_->room.is_log_full() || !joins(size.total, 1))
       return false;
     tick_clock(Ack::os);
+    if (frame_is_old()) [[unlikely]]
+      return false;
     if (files_.time_moved()) [[unlikely]]
       VARVE_TRY(check_files());
     offset = {active_->next_offset()};
@@ -85,7 +87,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     tick_clock(ack);
     if (files_.time_moved()) [[unlikely]]
       VARVE_TRY(check_files());
-    const bool joined = joins(bytes, records.size());
+    const bool joined = joins(bytes, records.size()) && !frame_is_old();
     if (!joined) {
       VARVE_TRY(prepare_records(bytes, records.size()));
       active_->reserve(records.size());

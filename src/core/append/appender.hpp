@@ -168,6 +168,11 @@ class Appender final : FlushSource {
   Result<void> admit(const AppendOptions& options, std::span<const Record> records = {}) const;
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes, bool held);
   bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
+  // The records of a frame share its append time. One for each millisecond would add half to the
+  // size of a log with small records.
+  bool frame_is_old() const noexcept {
+    return now_ms_ - active_->open_time_ms() >= append_time_precision.count();
+  }
   Result<void> check_stored();
   Result<void> check_files();
   LogEnd end_locked() const noexcept;

@@ -11,7 +11,7 @@ namespace varve::inline v0::detail {
 Result<void> Appender::prepare_records(std::uint64_t bytes, std::uint64_t count) {
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
-  if (active_ && active_->starts_frame(bytes, count)) seal_and_open_frame();
+  if (active_ && (active_->starts_frame(bytes, count) || frame_is_old())) seal_and_open_frame();
   if (!active_ || !active_->fits(bytes, count))
     VARVE_TRY(roll(body_size(bytes, count)));
   else if (wants_early_roll())

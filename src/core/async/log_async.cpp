@@ -43,8 +43,9 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
 }  // namespace
 }  // namespace detail
 
-Result<void> Log::append_async(const Record& record, AppendOptions options, SubmitHandler done) {
-  return append_async(std::span(&record, 1), options, std::move(done));
+Result<void> Log::append_async(const AnyRecord& record, AppendOptions options, SubmitHandler done) {
+  const Record only = record.view();
+  return append_async(std::span(&only, 1), options, std::move(done));
 }
 
 Result<void> Log::append_async(std::span<const Record> records, AppendOptions options,

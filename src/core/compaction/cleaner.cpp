@@ -45,6 +45,28 @@ std::span<const SegmentMeta> not_held(const HoldList& holds, std::span<const Seg
   return sealed;
 }
 
+// What a roll would make of the active segment of a read-only log.
+Result<SegmentMeta> as_if_sealed(const LogCore& core, const SegmentList& list) {
+  const Segment& segment = list.active->segment;
+  const std::uint64_t end = core.marks.end.load();
+  SegmentMeta meta = segment.meta();
+  meta.base_sequence = list.active->base_sequence;
+  if (!list.sealed.empty()) meta.base_position = list.sealed.back().next_position();
+  meta.sealed = true;
+  VARVE_TRY_ASSIGN(const FileStatus file, core.storage->stat(meta.name()));
+  const SegmentFrames frames(*segment.file(), std::min(segment.end(), Position{file.size}),
+                             meta.start());
+  SegmentWalk walk = frames.walk();
+  while (walk.state().next_offset < end) {
+    VARVE_TRY_ASSIGN(const Frame frame, walk.read());
+    if (!frame.good()) break;
+    walk.accept(frame);
+  }
+  meta.end_at(walk.state());
+  meta.end_offset = std::max(meta.end_offset, end);  // so that damage counts as such
+  return meta;
+}
+
 }  // namespace
 
 void Cleaner::suspend() {
@@ -386,16 +408,23 @@ Result<bool> Cleaner::replace(const Rewritten& made) {
   return true;
 }
 
-Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress) {
+Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress,
+                                            bool with_active) {
   VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;; ++attempt) {
-    std::vector<SegmentMeta> sealed = core.current.list()->sealed.all();
-    sealed.resize(not_held(checkpoint_holds(core.checkpoint.get()), sealed).size());
+    const auto list = core.current.list();
+    const std::vector<SegmentMeta> sealed = list->sealed.all();
+    std::vector<SegmentMeta> included = sealed;
+    if (with_active && list->active) {
+      VARVE_TRY_ASSIGN(const SegmentMeta last, as_if_sealed(core, *list));
+      if (last.end_offset > last.base_offset) included.push_back(last);
+    }
+    included.resize(not_held(checkpoint_holds(core.checkpoint.get()), included).size());
     const auto pins = read_all_pins(*core.storage, core.log);
     const auto lowest =
         pins ? lowest_unexpired(*pins, HoldKind::reader, core.clock.read()) : Hold();
     auto found =
-        preview_compaction(core, sealed, lowest ? lowest->offset : offset_max.value, progress);
+        preview_compaction(core, included, lowest ? lowest->offset : offset_max.value, progress);
     if (found && found->segments_left_alone == 0) return found;
     // What the writer replaced or removed meanwhile looks like damage.
     VARVE_TRY(core.refresher->refresh_structure());

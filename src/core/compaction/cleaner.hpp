@@ -99,6 +99,8 @@ class Cleaner final : public Feature {
 };
 
 // Returns what compaction would do to a read-only log. Retries if the writer replaces segments.
-Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress);
+// With `with_active`, the active segment counts as sealed.
+Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress,
+                                            bool with_active = false);
 
 }  // namespace varve::inline v0::detail

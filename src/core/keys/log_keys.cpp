@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "compaction/cleaner.hpp"
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/detail/base/key_sample.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
@@ -122,10 +123,16 @@ Result<void> detail::attach_keys(const LogAccess& writer) {
   LogCore& core = *writer.log.core;
   VARVE_TRY_ASSIGN(KeyNames listed, load_key_markers(*core.storage));
   const auto trial = [&log = writer.log](bool unrelated) { return try_keys(log, unrelated); };
+  const bool encrypts = core.options.keep_encryption ? core.current.facts()->encrypted
+                                                     : core.options.cipher->encrypts_new_data();
   const auto keys =
-      new_shared<KeyGuard>(core.options.cipher, core.storage, std::move(listed), trial);
+      new_shared<KeyGuard>(core.options.cipher, encrypts, core.storage, std::move(listed), trial);
   core.options.cipher = {keys, &keys->cipher()};
   return keys->verify();
+}
+
+bool detail::encrypts_appends(const Log& log) {
+  return encrypting(LogAccess::impl(log).core->options.cipher) != nullptr;
 }
 
 Result<std::vector<CipherKeyName>> Log::key_names() const {

@@ -16,6 +16,7 @@
 #include "varve/detail/base/dry_run.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/log_handle.hpp"
 #include "varve/detail/replay/replay.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/checkpoint_rules.hpp"
@@ -29,7 +30,7 @@ namespace {
 
 // Looks for news as far as that can be done; what is known stays true.
 void refresh(LogCore& core) noexcept {
-  if (core.refresher) (void)guarded([&] { (void)core.refresher->refresh(); });
+  if (core.refresher && core.here()) (void)guarded([&] { (void)core.refresher->refresh(); });
 }
 
 // Of something that was waited for: whether it came.
@@ -67,8 +68,9 @@ Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout
 }
 
 Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
+  VARVE_TRY(impl_->core->check_here());
   if (timeout > timeout.zero()) impl_->write_queued();
-  return detail::in_time(detail::wait_visible(*impl_->core, offset.value, Visible::committed,
+  return detail::in_time(detail::wait_visible(*impl_->core, offset.value, Visible::acknowledged,
                                               detail::deadline_after(timeout)));
 }
 
@@ -171,8 +173,27 @@ Reader Log::reader(Offset from, ReadOptions options) const {
   return impl_->reader(from, options);
 }
 
-Reader Log::Impl::reader(Offset from, const ReadOptions& options) const {
-  return Reader(std::make_unique<Reader::Impl>(core, from, options));
+Reader Log::Impl::reader(Offset from, const ReadOptions& options, bool ignores_close) const {
+  return Reader(std::make_unique<Reader::Impl>(core, from, options, ignores_close));
+}
+
+Reader detail::reader_ignoring_close(const Log& log, Offset from, const ReadOptions& options) {
+  LogImpl& impl = LogAccess::impl(log);
+  impl.show_queued();
+  return impl.reader(from, options, /*ignores_close=*/true);
+}
+
+Result<void> detail::check_here(const Log& log) { return LogAccess::impl(log).core->check_here(); }
+Result<void> detail::check_open(const Log& log) { return LogAccess::impl(log).check_open(); }
+
+// The caller checks afterwards that the log still has the offset.
+Result<std::optional<Pin>> Log::Impl::pin_for_subscriber(Offset from,
+                                                         const SubscribeOptions& options,
+                                                         bool restores) const {
+  if (!options.pin.value_or(appender && !options.skip_lost)) return std::optional<Pin>();
+  VARVE_TRY(check_writable());
+  return std::optional(Pin(std::make_unique<Pin::Impl>(
+      core, std::max(from.value, core->marks.start.load()), restores && !options.pin.has_value())));
 }
 
 Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
@@ -180,10 +201,7 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
   VARVE_TRY(impl_->check_open());
   if (!handler) return Error(Errc::invalid_argument, "Log::subscribe: the handler is empty");
   VARVE_TRY(impl_->await_queued(from));
-  std::optional<Pin> kept;
-  if (options.pin) {
-    VARVE_TRY_ASSIGN(kept, pin(from));
-  }
+  VARVE_TRY_ASSIGN(auto kept, impl_->pin_for_subscriber(from, options, /*restores=*/false));
   detail::refresh(*impl_->core);
   VARVE_TRY(impl_->check_in_range(from));
   auto subscription =
@@ -195,7 +213,7 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
 
 Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHandler apply,
                                  const SubscribeOptions& options) const {
-  VARVE_TRY(options.pin ? impl_->check_writable() : impl_->check_open());
+  VARVE_TRY(impl_->check_open());
   if (!restore || !apply) return Error(Errc::invalid_argument, "Log::replay: a handler is empty");
   if (options.skip_lost)
     return Error(Errc::invalid_argument,
@@ -204,9 +222,7 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   VARVE_TRY(impl_->await_queued(from));
   detail::refresh(*core);
   if (from == Offset{0} && !core->checkpoint.get()) from = replay_start(*this);
-  std::optional<Pin> kept;
-  if (options.pin)
-    kept = Pin(std::make_unique<Pin::Impl>(core, std::max(from.value, core->marks.start.load())));
+  VARVE_TRY_ASSIGN(auto kept, impl_->pin_for_subscriber(from, options, /*restores=*/true));
   const auto in_range = impl_->check_in_range(from);
   if (!in_range && (from.value >= core->marks.start.load() || !core->checkpoint.get()))
     return in_range.error();
@@ -253,6 +269,7 @@ Offset Log::high_watermark() const noexcept {
 }
 
 Epoch Log::epoch() const noexcept {
+  if (!impl_->here()) return {};
   return impl_->appender ? impl_->appender->epoch() : impl_->follower->epoch();
 }
 
@@ -279,12 +296,14 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
 }
 
 std::vector<SegmentInfo> Log::segments() const {
+  if (!impl_->here()) return {};
   impl_->show_queued();
   detail::refresh(*impl_->core);
   return detail::list_segments(*impl_->core, impl_->follower.get());
 }
 
 Metrics Log::metrics() const noexcept {
+  if (!impl_->here()) return {};
   detail::refresh(*impl_->core);
   return detail::collect_metrics(*impl_->core, impl_->follower.get());
 }

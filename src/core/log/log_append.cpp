@@ -69,7 +69,7 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records, const App
   return range;
 }
 
-Result<Offset> Log::append(const Record& record, AppendOptions options) {
+Result<Offset> Log::append_record(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
       log.queued.load(std::memory_order_acquire) == 0 && log.here() &&

@@ -126,7 +126,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
   return impl_->checkpoint(offset, save, options, /*spares_reserve=*/false);
 }
 
-Result<CheckpointInfo> Log::checkpoint(Offset offset, Bytes state,
+Result<CheckpointInfo> Log::checkpoint(Offset offset, AnyBytes state,
                                        const CheckpointOptions& options) {
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
   const auto save = [state](CheckpointWriter& writer) { return writer.write(state); };

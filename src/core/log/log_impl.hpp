@@ -110,6 +110,7 @@ struct Log::Impl {
   Impl& operator=(const Impl&) = delete;
   ~Impl() {  // in the process that opened it; see Log::~Log()
     write_out.reset();
+    if (core) core->outlived.store(true);
     if (core) core->tasks.end();
     if (core) core->segments.close();
   }
@@ -140,9 +141,7 @@ struct Log::Impl {
   bool here() const noexcept { return process == detail::process_generation(); }
 
   Result<void> check_open() const {
-    if (!here())
-      return Error(Errc::closed,
-                   "the Log belongs to the parent process; open it again after fork()");
+    if (!here()) return detail::inherited_error();
     if (core->closed.load(std::memory_order_relaxed)) return Errc::closed;
     return {};
   }
@@ -238,7 +237,9 @@ struct Log::Impl {
                            const detail::OpenJournal* journal);
   Result<void> start_tasks();
   void add_close_idle();
-  Reader reader(Offset from, const ReadOptions& options) const;
+  Reader reader(Offset from, const ReadOptions& options, bool ignores_close = false) const;
+  Result<std::optional<Pin>> pin_for_subscriber(Offset from, const SubscribeOptions& options,
+                                                bool restores) const;
   // Of a writer; see log_values.cpp.
   Result<void> renew_values();
   Result<void> import_values(detail::PackedValues packed);

@@ -1,5 +1,6 @@
 // Log: looking up one record by offset or by time.
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -67,7 +68,7 @@ class TimeSearch {
       const auto list = core_.current.list();
       TimeMarker marker;
       VARVE_TRY_ASSIGN(const OffsetRange range, candidates(*list, from, marker));
-      Reader reader = log_.reader(range.begin);
+      Reader reader = log_.reader(range.begin, {.visible = Visible::committed});
       std::optional<Offset> found;
       bool skips = false;
       for (const RecordView& record : reader) {
@@ -131,7 +132,8 @@ class TimeSearch {
         is_future(time_.time_since_epoch().count(), clock_ms_))
       return false;
     if (!last_append_) {
-      Reader last = log_.reader(Offset{core_.visible_end(Visible::committed)} - 1);
+      Reader last = log_.reader(Offset{core_.visible_end(Visible::committed)} - 1,
+                                {.visible = Visible::committed});
       last_append_ = last.advance() ? last.record().append_time : Timestamp::min();
     }
     return record.timestamp <= std::max(*last_append_, record.append_time);
@@ -144,17 +146,45 @@ class TimeSearch {
   std::optional<Timestamp> last_append_{};
 };
 
-}  // namespace
-}  // namespace detail
+// The first record from `from` on that is not damaged; nullopt if there is none.
+Result<std::optional<RecordView>> first_intact(Reader& reader, Offset from) {
+  for (reader.seek(from);;) {
+    auto record = reader.next();
+    if (record.has_value() || record.error() != Errc::corrupt) return record;
+    const auto damaged = record.error().damaged_offsets();
+    if (!damaged || damaged->end <= from) return record;
+    from = damaged->end;
+    reader.seek(from);
+  }
+}
 
-Result<Offset> Log::find(Timestamp time) const {
-  impl_->show_queued();
-  detail::LogCore& core = *impl_->core;
+// Append times never decrease, so this needs no index of its own.
+Result<Offset> search_append_time(const Log& log, const LogCore& core, Timestamp time) {
+  const Offset end{core.visible_end(Visible::committed)};
+  Reader reader = log.reader(end, {.until = end, .visible = Visible::committed});
+  Offset low = std::min(Offset{core.marks.start.load(std::memory_order_acquire)}, end);
+  for (Offset high = end; low < high;) {
+    const Offset middle = low + (high - low) / 2;
+    VARVE_TRY_ASSIGN(const auto record, first_intact(reader, middle));
+    if (record && record->append_time < time)
+      low = record->offset + 1;
+    else
+      high = middle;
+  }
+  // Damaged records from here on may have been appended at any time up to the next intact one.
+  reader.seek(low);
+  VARVE_TRY_ASSIGN(const auto found, reader.next());
+  return found ? found->offset : end;
+}
+
+// Repeats the search if the log has changed under it.
+template <class Search>
+Result<Offset> search_beside_writer(LogCore& core, const Search& search) {
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;;) {
     const std::uint64_t version = core.current.list_number();
     const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
-    auto found = detail::TimeSearch(*this, core, time).run();
+    auto found = search();
     if (found) return found;
     // The records that were searched may have been truncated or replaced meanwhile.
     if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
@@ -162,12 +192,43 @@ Result<Offset> Log::find(Timestamp time) const {
     // Truncation may overtake the search any number of times, and that is never an error.
     if (truncated && found.error() == Errc::offset_out_of_range) continue;
     const bool changed = truncated || core.current.list_number() != version;
-    if (!changed || attempt++ == detail::attempts_beside_writer)
-      return detail::in_log(*core.storage, found.error());
+    if (!changed || attempt++ == attempts_beside_writer)
+      return in_log(*core.storage, found.error());
   }
 }
 
+// A caller may know the offset from end_offset(), and must not fail because a sync is running.
+Result<void> await_acknowledged(const Log& log, const LogCore& core, Offset offset) {
+  constexpr std::chrono::seconds patience{3};
+  if (offset.value < core.visible_end(Visible::acknowledged)) return {};
+  // With Background::manual, nobody else may sync what append_async() has queued.
+  auto synced = core.refresher ? log.wait(offset, patience) : log.wait(offset, Ack::disk, patience);
+  if (synced || synced.error() != Errc::timed_out) return synced;
+  return Error(Errc::timed_out, "the append of offset " + std::to_string(offset.value) +
+                                    " still waits for its sync");
+}
+
+}  // namespace
+}  // namespace detail
+
+Result<Offset> Log::find(Timestamp time) const {
+  VARVE_TRY(impl_->check_open());
+  impl_->show_queued();
+  detail::LogCore& core = *impl_->core;
+  return detail::search_beside_writer(core,
+                                      [&] { return detail::TimeSearch(*this, core, time).run(); });
+}
+
+Result<Offset> Log::find_append_time(Timestamp time) const {
+  VARVE_TRY(impl_->check_open());
+  impl_->show_queued();
+  detail::LogCore& core = *impl_->core;
+  return detail::search_beside_writer(
+      core, [&] { return detail::search_append_time(*this, core, time); });
+}
+
 Result<OwnedRecord> Log::read(Offset offset) const {
+  VARVE_TRY(impl_->check_open());
   VARVE_TRY(impl_->await_queued(offset + 1, Visible::committed));
   const OffsetRange held{start_offset(), high_watermark()};
   const auto absent = [&](const std::string& why) {
@@ -177,6 +238,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +
                   std::to_string(held.end.value) + ")");
+  VARVE_TRY(detail::await_acknowledged(*this, *impl_->core, offset));
   Reader cursor = reader(offset, {.until = offset + 1});
   std::optional<OwnedRecord> record;
   // The second advance() reports a disk failure during the copy.

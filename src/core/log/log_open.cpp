@@ -143,6 +143,10 @@ Result<Log> detail::open_log_calling(const std::filesystem::path& directory, Opt
   if (checked) wait.await_creation([&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
                          : std::move(checked).error();
+  if (storage && options.logger && options.access == Access::read_write)
+    if (const std::string risk = file_system_risk(directory); !risk.empty())
+      EventLog(options.logger.get(), (*storage)->describe())
+          .write(events::unsafe_file_system, std::string_view(risk));
   if (storage) return LogImpl::open_log(*storage, std::move(options), wait);
   detail::EventLog(options.logger.get(), directory.string())
       .write_error(detail::events::open_failed, storage.error());
@@ -207,6 +211,7 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                                     const std::shared_ptr<detail::OpenJournal>& journal) {
+  options.keep_encryption = options.keep_encryption && detail::has_manifest(*storage);
   // A waiting reader may set its pin as soon as the manifest exists.
   if (options.reader_pins && !detail::has_manifest(*storage))
     VARVE_TRY(detail::create_readers_file(*storage));
@@ -219,6 +224,10 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core = detail::new_shared<detail::LogCore>(std::move(storage), recovered.manifest.log,
                                              std::move(options));
   core->tasks.keep_alive(in_use);
+  // A replica may append before its first commit. A new step is left for maintenance to store.
+  if (detail::ClockSteps clock = recovered.manifest.clock;
+      !core->clock.update(clock, {{recovered.manifest.start_offset}, {recovered.end.next_offset}}))
+    recovered.manifest.clock = std::move(clock);
 
   std::shared_ptr<detail::SegmentWriter> active;
   if (recovered.active) {

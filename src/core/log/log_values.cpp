@@ -113,7 +113,7 @@ Result<void> Log::Impl::import_values(detail::PackedValues packed) {
   });
 }
 
-Result<void> store_value(Log& log, std::string_view name, std::optional<Bytes> value) {
+Result<void> store_value(Log& log, std::string_view name, std::optional<AnyBytes> value) {
   auto& impl = detail::LogAccess::impl(log);
   VARVE_TRY(impl.check_writable());
   if (name.empty() || name.size() > detail::value_name_bytes_max)

@@ -108,6 +108,7 @@ Result<Offset> replay_now(const Log& log, const RestoreHandler& restore, const R
 
 // Sequences count the frames since the log's creation, also deleted ones.
 Offset replay_start(const Log& log) noexcept {
+  if (!detail::LogAccess::impl(log).here()) return {0};
   const auto version = detail::LogAccess::impl(log).core->current.get();
   const detail::SegmentList& list = *version->segments;
   const detail::ManifestFacts& facts = *version->facts;

@@ -22,7 +22,7 @@ namespace {
 Result<void> check_nothing_pinned(LogCore& core, const NamedPins& pins, Offset checkpoint) {
   const std::uint64_t end = core.marks.end.load();
   if (core.marks.start.load() == end) return {};
-  auto hold = core.pins.lowest();
+  auto hold = core.pins.lowest(Deletion::checkpoint);
   if (!hold || hold->offset >= end) {
     VARVE_TRY_ASSIGN(hold, pins.lowest(core.clock.read(), end));
   }

@@ -43,8 +43,9 @@ inline HoldList structural_holds(const LogCore& core) {
 // hold below `enough` stops the caller, a log without replicas stops looking at the first of them.
 inline Result<HoldList> with_reader_holds(HoldList holds, const LogCore& core,
                                           const NamedPins& named, LogTime time,
-                                          std::uint64_t enough = 0) {
-  if (auto pin = core.pins.lowest()) holds.push_back(*std::move(pin));
+                                          std::uint64_t enough = 0,
+                                          Deletion deletion = Deletion::retention) {
+  if (auto pin = core.pins.lowest(deletion)) holds.push_back(*std::move(pin));
   auto reader = core.replica_positions ? core.replica_positions->lowest() : std::nullopt;
   if (!core.replicated && limit(Deletion::retention, holds).offset >= enough) {
     VARVE_TRY_ASSIGN(reader, named.lowest(time, enough));
@@ -55,12 +56,13 @@ inline Result<HoldList> with_reader_holds(HoldList holds, const LogCore& core,
 
 // The same, and the lowest named pin of a replica, which is not one of its readers.
 inline Result<HoldList> with_pin_holds(HoldList holds, const LogCore& core, const NamedPins& named,
-                                       LogTime time, std::uint64_t enough = 0) {
+                                       LogTime time, std::uint64_t enough = 0,
+                                       Deletion deletion = Deletion::retention) {
   if (core.replicated) {
     VARVE_TRY_ASSIGN(auto pin, named.lowest(time));
     if (pin) holds.push_back(*std::move(pin));
   }
-  return with_reader_holds(std::move(holds), core, named, time, enough);
+  return with_reader_holds(std::move(holds), core, named, time, enough, deletion);
 }
 
 }  // namespace varve::inline v0::detail

@@ -34,6 +34,7 @@ Result<void> Maintenance::run(Deadline& next) {
   const auto note = [&](Result<void> step) {
     if (!step) done = std::move(step);
   };
+  note(store_clock_step(next));
   note(roll_when_old(next));
   note(log_.sealer.seal_rolled());
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
@@ -69,6 +70,17 @@ Result<void> Maintenance::report(std::string_view task, Result<void> result,
     core_.tell([&](Observer& one) { one.on_maintenance_failed(task, error); });
   }
   return result;
+}
+
+// Only this boot can tell that the clock was set, so the step must be stored before a power loss.
+Result<void> Maintenance::store_clock_step(Deadline& next) {
+  ClockSteps clock = core_.current.facts()->clock;
+  const OffsetRange records{{core_.marks.start.load()}, {core_.marks.end.load()}};
+  const bool has_stepped = core_.clock.update(clock, records);
+  if (core_.policies.retention().age.count() > 0 && core_.clock.boot() &&
+      std::max(clock.first_offset, records.begin.value) < records.end.value)
+    be_called_in(next, std::chrono::minutes(1));
+  return has_stepped ? log_.versions.commit(FactsEdit{}) : Result<void>();
 }
 
 // Retention can then remove the records of a log that gets few appends.

@@ -46,6 +46,7 @@ class Maintenance {
   using Steady = std::chrono::steady_clock;
 
   Result<void> prepare_files();
+  Result<void> store_clock_step(Deadline& next);
   Result<void> roll_when_old(Deadline& next);
   Result<void> sync_when_due(Deadline& next);
   void look_for_disk_space(Deadline& next);

@@ -120,8 +120,8 @@ Result<void> PrefixTrimmer::replace_checkpoint(const std::optional<CheckpointMet
 // may be too high.
 std::uint64_t PrefixTrimmer::checkpoint_limit(const CheckpointMeta& checkpoint,
                                               std::uint64_t enough) const {
-  const auto holds =
-      with_pin_holds(with_replication_holds({}, core_), core_, pins_, core_.clock.read(), enough);
+  const auto holds = with_pin_holds(with_replication_holds({}, core_), core_, pins_,
+                                    core_.clock.read(), enough, Deletion::checkpoint);
   if (!holds) return 0;  // an unreadable pin may protect any record
   const DeletionLimit allowed = limit(Deletion::checkpoint, *holds);
   core_.room.set_holder(Deletion::checkpoint, holder_below(allowed, checkpoint.trim_offset));
@@ -202,8 +202,11 @@ Result<PrefixTrimmer::Due> PrefixTrimmer::find_due(const Retention& retention, L
   const SegmentAges::View log{due.sealed, version->segments->active.get(), end.append_time_ms,
                               time.now_ms};
   const auto last_append = [&](std::size_t i) { return ages_.last_append(log, i); };
-  const Expiry expiry =
-      expire(retention, {due.sealed, end.next_position, time.expiry_ms, last_append});
+  // A step of the clock counts before it is stored.
+  ClockSteps clock = version->facts->clock;
+  core_.clock.update(clock, {{version->facts->start_offset}, {end.next_offset}});
+  const Expiry expiry = expire(retention, {due.sealed, end.next_position, time.expiry_ms,
+                                           last_append, std::move(clock), time.now_ms});
   if (expiry.next_in) be_called_in(next, *expiry.next_in);
   if (expiry.segments != 0) due.expired = due.sealed[expiry.segments - 1].end_offset;
   if (!core_.options.delete_consumed || due.sealed.empty()) {

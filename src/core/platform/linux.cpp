@@ -1,6 +1,8 @@
 // The platform layer for Linux, with glibc or musl.
 #include <dirent.h>
 #include <fcntl.h>
+#include <link.h>
+#include <linux/btrfs.h>
 #include <linux/fiemap.h>
 #include <linux/futex.h>
 #include <sched.h>
@@ -19,6 +21,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <climits>
 #include <cstdio>
 #include <cstdlib>
@@ -122,20 +125,35 @@ const char* device_of(int fd, DeviceName& buffer) noexcept {
   return slash != nullptr ? slash + 1 : nullptr;
 }
 
-// Applies `test` to the text of a file in /proc/fs/ext4, which a service's sandbox may hide.
-// Nullopt: see errno.
-std::optional<bool> test_ext4_file(const char* device, const char* name,
-                                   bool (*test)(std::string_view)) noexcept {
-  std::array<char, 128> path{};
-  (void)std::snprintf(path.data(), path.size(), "/proc/fs/ext4/%.64s/%.16s", device, name);
-  const int file = ::open(path.data(), O_RDONLY | O_CLOEXEC);
+using KernelText = std::array<char, 2048>;
+
+// The text of a file in /proc or /sys, which a service's sandbox may hide. Nullopt: see errno.
+std::optional<std::string_view> read_kernel_file(const char* folder, const char* entry,
+                                                 const char* name, KernelText& buffer) noexcept {
+  (void)std::snprintf(buffer.data(), buffer.size(), "%.64s/%.128s/%.32s", folder, entry, name);
+  const int file = ::open(buffer.data(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return std::nullopt;
-  std::array<char, 2048> text{};
-  const ssize_t size = ::read(file, text.data(), text.size());
+  const ssize_t size = ::read(file, buffer.data(), buffer.size());
   ::close(file);
   errno = EIO;
   if (size <= 0) return std::nullopt;
-  return test({text.data(), static_cast<std::size_t>(size)});
+  return std::string_view(buffer.data(), static_cast<std::size_t>(size));
+}
+
+std::optional<bool> test_ext4_file(const char* device, const char* name,
+                                   bool (*test)(std::string_view)) noexcept {
+  KernelText buffer{};
+  const auto text = read_kernel_file("/proc/fs/ext4", device, name, buffer);
+  return text ? std::optional(test(*text)) : std::nullopt;
+}
+
+// Zero if it is unknown.
+std::uint64_t quota_figure(const std::string& quota, const char* name) noexcept {
+  KernelText buffer{};
+  std::uint64_t figure = 0;
+  if (const auto text = read_kernel_file("/sys/fs/btrfs", quota.c_str(), name, buffer))
+    (void)std::from_chars(text->data(), text->data() + text->size(), figure);
+  return figure;
 }
 
 // An ext4's statistics of fast commits are all zero without that feature.
@@ -517,6 +535,57 @@ bool is_copy_on_write(int fd) noexcept {
   return type == btrfs_type || type == zfs_type || type == bcachefs_type;
 }
 
+bool is_on_network(int fd) noexcept {
+  // NFS, three kinds of SMB, Ceph, 9p, two of AFS, and Lustre.
+  constexpr std::array<std::uint32_t, 9> types{0x6969,     0x517B,     0xFE534D42,
+                                               0xFF534D42, 0x00C36400, 0x01021997,
+                                               0x5346414F, 0x6B414653, 0x0BD00BD0};
+  return std::ranges::count(types, file_system_of(fd)) != 0;
+}
+
+bool lacks_journal(int fd) noexcept {
+  DeviceName name{};
+  const char* const device = file_system_of(fd) == ext4_type ? device_of(fd, name) : nullptr;
+  KernelText buffer{};
+  return device != nullptr &&
+         read_kernel_file("/sys/fs/ext4", device, "journal_task", buffer) == "<none>\n";
+}
+
+// The group of the file's subvolume, as its folder in /sys/fs/btrfs, since Linux 5.9.
+std::string quota_of(int fd) {
+  btrfs_ioctl_fs_info_args volume{};
+  btrfs_ioctl_ino_lookup_args subvolume{};
+  subvolume.objectid = 256;  // its root, which needs no privilege
+  if (file_system_of(fd) != btrfs_type ||
+      ::syscall(SYS_ioctl, fd, BTRFS_IOC_FS_INFO, &volume) != 0 ||
+      ::syscall(SYS_ioctl, fd, BTRFS_IOC_INO_LOOKUP, &subvolume) != 0)
+    return {};
+  std::string quota;
+  for (const std::uint8_t byte : volume.fsid) {
+    if (const std::size_t at = quota.size(); at == 8 || at == 13 || at == 18 || at == 23)
+      quota += '-';
+    constexpr std::string_view digits = "0123456789abcdef";
+    quota += {digits[byte >> 4U], digits[byte & 15U]};
+  }
+  quota += "/qgroups/0_" + std::to_string(subvolume.treeid);
+  KernelText buffer{};
+  return read_kernel_file("/sys/fs/btrfs", quota.c_str(), "limit_flags", buffer) ? quota : "";
+}
+
+std::uint64_t room_in_quota(const std::string& quota) noexcept {
+  std::uint64_t room = UINT64_MAX;
+  for (const auto& [limit_name, used_name] :
+       {std::pair("max_referenced", "referenced"), std::pair("max_exclusive", "exclusive")}) {
+    const std::uint64_t limit = quota_figure(quota, limit_name);
+    if (limit == 0) continue;
+    std::uint64_t used = 0;
+    for (const char* name : {"rsv_data", "rsv_meta_pertrans", "rsv_meta_prealloc", used_name})
+      used += quota_figure(quota, name);
+    room = std::min(room, limit - std::min(limit, used));
+  }
+  return room;
+}
+
 bool has_small_directories(int fd) noexcept { return file_system_of(fd) == xfs_type; }
 
 std::optional<bool> has_fast_commit(int fd) noexcept {
@@ -571,6 +640,18 @@ int exclude_from_fork(std::byte* begin, std::size_t size) noexcept {
 
 int zero_pages(std::byte* begin, std::size_t size) noexcept {
   return ::madvise(begin, size, MADV_DONTNEED);
+}
+
+// dladdr() is slower, and finds nothing in a static program.
+bool holds_constants(const void* address) noexcept {
+  const auto has = [](dl_phdr_info* image, std::size_t /*size*/, void* sought) {
+    const std::uintptr_t within = reinterpret_cast<std::uintptr_t>(sought) - image->dlpi_addr;
+    for (const auto& segment : std::span(image->dlpi_phdr, image->dlpi_phnum))
+      if (segment.p_type == PT_LOAD && within - segment.p_vaddr < segment.p_memsz)
+        return (segment.p_flags & PF_W) == 0 ? 1 : -1;
+    return 0;
+  };
+  return ::dl_iterate_phdr(has, const_cast<void*>(address)) > 0;
 }
 
 BusError bus_error(const siginfo_t& info) noexcept {

@@ -16,6 +16,7 @@
 #include <ctime>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "varve/detail/base/deadline.hpp"
 
@@ -116,6 +117,14 @@ ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
 
 bool is_copy_on_write(int fd) noexcept;
 
+// Both are false if the system does not tell.
+bool is_on_network(int fd) noexcept;
+bool lacks_journal(int fd) noexcept;
+
+// The name of a quota that statvfs(3) does not show, or empty. Its limit may be set later.
+std::string quota_of(int fd);
+std::uint64_t room_in_quota(const std::string& quota) noexcept;  // the maximum without a limit
+
 // Whether a directory of a few names has no block, and needs one to grow.
 bool has_small_directories(int fd) noexcept;
 
@@ -148,6 +157,9 @@ int exclude_from_fork(std::byte* begin, std::size_t size) noexcept;
 
 // Frees private anonymous pages, which then read as zeros.
 int zero_pages(std::byte* begin, std::size_t size) noexcept;
+
+// Whether any address lies in a part of the program, or of a shared library, that may hold literals.
+bool holds_constants(const void* address) noexcept;
 
 enum class BusError : std::uint8_t { sent, misaligned, bad_page };
 

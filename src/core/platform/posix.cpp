@@ -1,4 +1,5 @@
 // The platform layer for macOS. It keeps to POSIX where it can, so that tests on Linux cover it.
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -195,6 +196,18 @@ ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/
   return 0;
 }
 
+bool is_on_network([[maybe_unused]] int fd) noexcept {
+#ifdef __APPLE__
+  struct statfs status {};
+  return ::fstatfs(fd, &status) == 0 && (status.f_flags & MNT_LOCAL) == 0;
+#else
+  return false;
+#endif
+}
+
+bool lacks_journal(int /*fd*/) noexcept { return false; }
+std::string quota_of(int /*fd*/) { return {}; }
+std::uint64_t room_in_quota(const std::string& /*quota*/) noexcept { return UINT64_MAX; }
 bool has_small_directories(int /*fd*/) noexcept { return false; }
 std::optional<bool> has_fast_commit(int /*fd*/) noexcept { return false; }
 
@@ -237,6 +250,11 @@ int zero_pages(std::byte* begin, std::size_t size) noexcept {
 }
 
 // macOS on ARM reports a bad page as BUS_ADRALN.
+bool holds_constants(const void* address) noexcept {
+  Dl_info image{};
+  return ::dladdr(address, &image) != 0;
+}
+
 BusError bus_error(const siginfo_t& info) noexcept {
   const bool is_fault =
       info.si_code == BUS_ADRERR || info.si_code == BUS_OBJERR || info.si_code == BUS_ADRALN;

@@ -204,10 +204,17 @@ Result<void> Follower::refresh_end() {
 Result<void> Follower::sync_if_abandoned() {
   const std::lock_guard lock(mutex_);
   const std::uint64_t end = end_.next_offset;
-  if (core_.replicated || core_.closed.load() || replaced_ || end == synced_end_ ||
-      core_.storage->has_running_writer())
+  if (core_.replicated || replaced_ || end == synced_end_ || core_.storage->has_running_writer())
     return {};
-  VARVE_TRY_ASSIGN(const auto durable, sync_tail(*core_.storage, core_.options, generation_));
+  const auto synced = sync_tail(*core_.storage, core_.options, generation_);
+  // No append waits on a file system that takes no writes, and what it holds must stay readable.
+  if (!synced.has_value() && (synced.error().code() == std::errc::read_only_file_system ||
+                              synced.error().code() == std::errc::invalid_argument)) {
+    const std::uint64_t shown = core_.marks.acknowledged();
+    core_.marks.held.store(end, std::memory_order_release);
+    if (shown < end) return {};
+  }
+  VARVE_TRY_ASSIGN(const auto durable, synced);
   if (!durable) {
     reloaded_ = {};
     return catch_up();

@@ -12,14 +12,10 @@ Pin::Pin(Pin&&) noexcept = default;
 Pin& Pin::operator=(Pin&&) noexcept = default;
 Pin::~Pin() = default;
 
-Offset Pin::offset() const noexcept {
-  if (!impl_->here()) return {*impl_->place};
-  return {impl_->core->pins.offset(impl_->place)};
-}
+Offset Pin::offset() const noexcept { return {impl_->place->offset.load()}; }
 
 void Pin::move_to(Offset offset) noexcept {
-  if (!impl_->here()) return;
-  impl_->core->pins.move(impl_->place, offset.value);
+  if (impl_->core->here()) detail::Pins::move(impl_->place, offset.value);
 }
 
 }  // namespace varve::inline v0

@@ -5,7 +5,6 @@
 #include <memory>
 #include <utility>
 
-#include "varve/detail/base/process.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/pin.hpp"
@@ -14,23 +13,18 @@ namespace varve::inline v0 {
 
 struct Pin::Impl {
   // The caller checks afterwards that the log still has the offset.
-  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset)
-      : core(std::move(of)), place(core->pins.add(offset)) {
+  Impl(std::shared_ptr<detail::LogCore> of, std::uint64_t offset, bool yields_to_checkpoint = false)
+      : core(std::move(of)), place(core->pins.add(offset, yields_to_checkpoint)) {
     core->locks.await_deletion();
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {
-    if (here()) core->pins.remove(place);
+    if (core->here()) core->pins.remove(place);
   }
-
-  // In a forked child the log does nothing any more, and somebody may have held the lock when it
-  // was copied.
-  bool here() const noexcept { return process == detail::process_generation(); }
 
   std::shared_ptr<detail::LogCore> core;
   detail::Pins::Place place;
-  const std::uint32_t process = detail::process_generation();
 };
 
 }  // namespace varve::inline v0

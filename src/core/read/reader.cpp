@@ -69,14 +69,23 @@ struct SeekBackOnThrow {
 }  // namespace
 }  // namespace detail
 
-Reader::Impl::Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options)
+Reader::Impl::Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options,
+                   bool ignores_close)
     : core_(std::move(core)),
       options_(options),
-      cursor_(core_->options.codecs, core_->options.cipher.get()) {
+      cursor_(core_->options.codecs, core_->options.cipher.get()),
+      ignores_close_(ignores_close),
+      is_from_closed_log_(!ignores_close && core_->closed.load()),
+      caught_up_at_(from.value) {
   cursor_.move_to(from.value);
   cursor_.frame().truncations = &core_->truncations.count();
+  if (!core_->here()) return;
   cursor_.frame().truncations_seen = core_->truncations.completed();
   if (core_->refresher) reading_.emplace(core_->truncations, truncations_seen());
+  // Opening does not learn which unsynced records are acknowledged, and closing ends all learning.
+  if (core_->refresher && !core_->replicated &&
+      core_->marks.acknowledged() < core_->marks.end.load())
+    (void)core_->refresher->refresh();
   if (!options.newest_first) return;
   backward_ = std::make_unique<detail::BackwardScan>();
   if (options.until) backward_->until = options.until->value;
@@ -92,15 +101,32 @@ bool Reader::Impl::update_list() {
 }
 
 // Callers skip damage and read on. There is nothing after an end that lacks its journal, so that is
-// damage only once.
+// damage only once. A named reader stays before it like before any other.
 Error Reader::Impl::error_at_end(const Error& error) {
-  if (error != Errc::corrupt || !core_->refresher->refresh() || !std::exchange(end_reported_, true))
+  if (error != Errc::corrupt || name_ || !core_->refresher->refresh() ||
+      !std::exchange(end_reported_, true))
     return error;
   return {Errc::failed, error.context()};
 }
 
+// Whether the Log was closed, and what is visible will not change any more.
+bool Reader::Impl::is_over() const noexcept {
+  return !ignores_close_ && core_->closed.load() &&
+         (core_->refresher || core_->failure.happened() ||
+          detail::is_over(*core_, options_.visible));
+}
+
+// The reader has caught up. Returns whether that ends a scan, which closing the Log does not turn
+// into a failure: the reader has just returned the writer's last records, or has outlived its Log.
+bool Reader::Impl::note_end_of_scan() noexcept {
+  const bool has_moved = std::exchange(caught_up_at_, next()) != next();
+  if (core_->outlived.load() && !std::exchange(has_finished_outlived_, true)) return true;
+  return has_moved && !core_->refresher;
+}
+
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
+  const bool over = is_over();
   Result<void> refreshed;
   if (core_->refresher)
     refreshed =
@@ -117,9 +143,10 @@ Result<bool> Reader::Impl::see() {
   // Only now, and not below the end: what is known is readable all the same.
   if (!refreshed && !(options_.until && options_.until->value < end))
     return error_at_end(refreshed.error());
-  if (next() > core_->marks.end.load(std::memory_order_acquire) && !at_until())
-    return out_of_range();
-  return false;
+  if (at_until()) return false;
+  if (next() > core_->marks.end.load(std::memory_order_acquire)) return out_of_range();
+  if (note_end_of_scan() || !over) return false;
+  return core_->failure.happened() ? core_->failure.answer() : Error(Errc::closed);
 }
 
 Result<bool> Reader::Impl::is_readable() {
@@ -136,7 +163,7 @@ Result<bool> Reader::Impl::await(std::uint64_t offset, std::uint64_t seen,
                                  const detail::Deadline& deadline,
                                  const std::atomic<bool>* given_up) const {
   for (;;) {
-    detail::Deadline until = name_ ? name_->tend() : std::nullopt;
+    detail::Deadline until = name_ ? name_->position->tend() : std::nullopt;
     if (deadline) detail::be_called_at(until, *deadline);
     auto readable = detail::wait_readable(*core_, offset, options_.visible, seen, until, given_up);
     if (!readable.has_value() || *readable || until == deadline || detail::is_set(given_up))
@@ -170,13 +197,19 @@ bool Reader::Impl::is_before_start() const noexcept {
   return next() < core_->marks.start.load(std::memory_order_acquire);
 }
 
-Error Reader::Impl::out_of_range() const {
+Error Reader::Impl::out_of_range(std::optional<OffsetRange> deleted) const {
   const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
   const std::uint64_t end = core_->marks.end.load(std::memory_order_acquire);
-  return detail::range_error("offset " + std::to_string(next()) + " is not in [" +
-                                 std::to_string(start) + ", " + std::to_string(end) +
-                                 "); seek to an offset that the log holds",
-                             {{start}, {end}});
+  const auto text = [](const OffsetRange& range) {
+    return "[" + std::to_string(range.begin.value) + ", " + std::to_string(range.end.value) + ")";
+  };
+  const OffsetRange held{{start}, {end}};
+  if (!deleted && next() < start) deleted = OffsetRange{{next()}, {start}};
+  return detail::range_error(
+      "offset " + std::to_string(next()) + " is not in " + text(held) +
+          (deleted ? ", and the offsets " + text(*deleted) + " are gone" : "") +
+          "; seek to an offset that the log holds",
+      held);
 }
 
 Result<void> Reader::Impl::enter_segment() {
@@ -186,13 +219,18 @@ Result<void> Reader::Impl::enter_segment() {
   return {};
 }
 
+void Reader::Impl::leave_segment() {
+  const detail::SegmentMeta left = cursor_.segment().meta();
+  const bool has_scanned = cursor_.segment().file() &&
+                           (backward_ ? next() + 1 == left.base_offset : next() == left.end_offset);
+  cursor_.close();
+  if (has_scanned) core_->segments.finish_scan(left, scanned_bytes_ += left.end_position);
+}
+
 Result<void> Reader::Impl::open_segment() {
   // The list may now end below the limit, where a writer is at work. read() retries.
   if (truncated()) return Errc::offset_out_of_range;
-  if (const detail::Segment& left = cursor_.segment();
-      left.file() && next() == left.meta().end_offset)
-    core_->segments.finish_scan(left.meta());
-  cursor_.close();
+  leave_segment();
   if (list_->active && next() >= list_->active->segment.meta().base_offset)
     return cursor_.open(detail::Segment(list_->active->segment), version_);
   const std::optional<detail::SegmentMeta> meta = recent_.find(*list_, version_, next());
@@ -248,6 +286,10 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
     auto moved = advance();
     if (!moved.has_value()) {
       const auto& lost = detail::facts_of(moved.error()).damaged;
+      // Another writer's recovery may have dropped these records, because they were never durable.
+      // The callers report that as a truncation.
+      if (lost && core_->refresher && lost->end.value > core_->marks.durable.load())
+        (void)core_->refresher->refresh_structure();
       if (lost) return lose(moved.error().context(), *lost);
       // A segment's hole may tell of a trim before the manifest is read again.
       const auto& file = cursor_.segment().file();
@@ -268,7 +310,7 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
 }
 
 // Starts again from the same offset if the suffix was truncated meanwhile, or from the log's start
-// after Options::drop_oldest.
+// after Options::drop_oldest. A named reader stays before damage, so that no commit can pass it.
 template <class Advance>
 auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
   for (std::uint64_t from = next();;) {
@@ -281,6 +323,7 @@ auto Reader::Impl::read(Advance advance) -> decltype(advance()) {
       skip_dropped();
       from = next();
     } else {
+      if (name_ && !moved.has_value() && moved.error() == Errc::corrupt) cursor_.move_to(from);
       return moved;
     }
   }
@@ -325,14 +368,24 @@ Reader::Reader(std::unique_ptr<Impl> impl) noexcept
 Reader::Reader(Reader&& other) noexcept
     : impl_(std::move(other.impl_)), cursor_(std::exchange(other.cursor_, nullptr)) {}
 Reader& Reader::operator=(Reader&& other) noexcept {
-  impl_ = std::move(other.impl_);
-  cursor_ = std::exchange(other.cursor_, nullptr);
+  Reader replaced(std::move(other));
+  impl_.swap(replaced.impl_);
+  std::swap(cursor_, replaced.cursor_);
   return *this;
 }
-Reader::~Reader() = default;
+
+Reader::~Reader() {
+  // In a forked child, freeing its parts would take locks and store its position.
+  if (impl_ && !impl_->core_->here()) [[maybe_unused]]
+    const Impl* const leaked = impl_.release();
+}
 
 bool Reader::go_on() {
   Impl& reader = *impl_;
+  if (!reader.is_usable()) [[unlikely]] {
+    reader.error_ = reader.refusal();
+    return false;
+  }
   if (reader.backward_) return reader.go_back();
   if (!reader.error_ && reader.cursor_.advance_in_frame()) return true;
   detail::SeekBackOnThrow back{*this, next_offset()};
@@ -342,7 +395,6 @@ bool Reader::go_on() {
     if (!*moved && reader.name_) reader.note_caught_up();
   } else {
     reader.set_error(moved.error());
-    if (reader.name_) reader.note_damage(back.to);
   }
   back.returned = true;
   return moved.has_value() && *moved;
@@ -354,13 +406,13 @@ Result<std::optional<RecordView>> Reader::next() & {
   if (!impl_->error_) return std::optional<RecordView>();
   detail::SeekBackOnThrow back{*this, from};
   Result<std::optional<RecordView>> lost = *impl_->error_;
-  impl_->note_reported();
   back.returned = true;
   return lost;
 }
 
 Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
   Impl& reader = *impl_;
+  if (!reader.is_usable()) return *(reader.error_ = reader.refusal());
   detail::SeekBackOnThrow back{*this, next_offset()};
   if (reader.backward_) {
     Result<std::optional<BatchView>> older = reader.go_back_by_batch();
@@ -397,12 +449,18 @@ bool Reader::at_batch_end() const noexcept {
 
 Result<void> Reader::status() const {
   if (!impl_->error_) return {};
-  impl_->note_reported();
   return *impl_->error_;
+}
+
+bool Reader::at_end() const noexcept {
+  const Impl& reader = *impl_;
+  if (!reader.is_usable() || reader.error_) return false;
+  return reader.backward_ ? !reader.has_older() : reader.at_until();
 }
 
 void Reader::seek(Offset offset) noexcept {
   Impl& reader = *impl_;
+  if (!reader.core_->here()) return;
   if (reader.truncated()) reader.acknowledge_truncations();
   reader.truncated_at_.reset();
   if (reader.reading_) reader.reading_->move_to(reader.truncations_seen());
@@ -417,8 +475,8 @@ Offset Reader::next_offset() const noexcept {
 
 Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   Impl& reader = *impl_;
-  // The reader has moved past damage. Any other error would repeat.
-  if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
+  VARVE_TRY(reader.core_->check_here());
+  if (reader.is_stuck()) return *reader.error_;
   if (reader.backward_) return reader.has_older();
   if (reader.at_until()) return false;
   const auto ready = reader.is_readable();

@@ -54,7 +54,9 @@ std::optional<BatchView> Reader::Impl::go_back_by_batch() {
 }
 
 bool Reader::Impl::has_older() const noexcept {
-  const std::uint64_t floor = backward_->until.value_or(core_->marks.start.load());
+  const std::uint64_t start = core_->marks.start.load();
+  const std::uint64_t floor =
+      backward_->until.value_or(backward_->top < start ? backward_->start : start);
   return std::min(backward_->top, core_->visible_end(options_.visible)) > floor;
 }
 
@@ -72,10 +74,13 @@ bool Reader::Impl::has_older() const noexcept {
     if (!loaded) break;
     const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
     const std::uint64_t floor = std::max(start, back.until.value_or(0));
+    if (back.top >= start) back.start = start;
     if (back.top <= floor) {
-      if (back.top <= back.until.value_or(start)) break;
+      // It ends at the log's start, unless that has passed it.
+      const std::uint64_t wanted = back.until.value_or(back.start);
+      if (back.top <= wanted) break;
       cursor_.move_to(back.top - 1);
-      loaded = out_of_range();
+      loaded = out_of_range(OffsetRange{{wanted}, {back.top}});
       break;
     }
     if (back.file.lock() != cursor_.segment().file()) back.frames.clear();
@@ -105,6 +110,7 @@ Result<void> Reader::Impl::see_top() {
     cursor_.move_to(back.top);
     return check_truncations();
   }
+  const bool over = is_over() && !core_->outlived.load();
   const auto visible_end = [&] { return core_->visible_end(options_.visible); };
   Result<void> refreshed;
   if (core_->refresher) {
@@ -118,7 +124,8 @@ Result<void> Reader::Impl::see_top() {
   const bool is_damaged = !refreshed && refreshed.error() == Errc::corrupt;
   if (back.top < end || (back.top == end && !is_damaged)) refreshed = {};
   if (!refreshed && !is_damaged) return refreshed;
-  back.top = std::min(back.top, end);
+  if (over && back.top > end) return Errc::closed;  // the newest records are unknown
+  back.top = std::min(back.top, std::max(end, core_->marks.start.load(std::memory_order_acquire)));
   back.is_visible = true;
   return refreshed;
 }

@@ -11,7 +11,7 @@ namespace varve::inline v0 {
 
 void Reader::Impl::note_caught_up() noexcept {
   release_segment();
-  (void)name_->tend();
+  (void)name_->position->tend();
 }
 
 // A deleted segment takes disk space for as long as it is mapped. A reader that has caught up waits
@@ -35,29 +35,15 @@ void Reader::Impl::skip_dropped() noexcept {
   cursor_.move_to(start);
 }
 
-// The next read clears error_, also if the caller has not looked at it.
-void Reader::Impl::note_damage(Offset from) {
-  if (*error_ != Errc::corrupt || name_->unreported) return;
-  name_->unreported = error_;
-  name_->unreported_at = from.value;
-}
-
-// The caller is about to get error_.
-void Reader::Impl::note_reported() noexcept {
-  if (name_ && name_->unreported && name_->unreported->context() == error_->context())
-    name_->unreported.reset();
-}
-
 Result<Reader::Impl::Commit> Reader::Impl::prepare_commit(Offset offset) {
   if (!name_)
     return Error(Errc::invalid_argument,
                  "only a named reader can commit; open it with Log::open_reader");
-  if (name_->process != detail::process_generation() || core_->closed.load()) return Errc::closed;
+  VARVE_TRY(core_->check_here());
+  if (core_->closed.load()) return Errc::closed;
   if (offset.value > next())
     return Error(Errc::invalid_argument, "cannot commit offset " + std::to_string(offset.value) +
                                              ": the reader is only at " + std::to_string(next()));
-  if (name_->unreported && offset.value > name_->unreported_at)
-    return *std::exchange(name_->unreported, std::nullopt);
   // The records that were handed out last may have read as zeros.
   if (const auto medium = cursor_.check_frame(); !medium)
     return detail::in_log(*core_->storage, medium.error());

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "varve/detail/base/process.hpp"
 #include "varve/detail/segment/segment_cursor.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/detail/state/recent_segments.hpp"
@@ -25,21 +24,13 @@ struct ReaderName {
   ReaderName(const ReaderName&) = delete;
   ReaderName& operator=(const ReaderName&) = delete;
   ~ReaderName() {
-    if (position && process == process_generation()) position->close();
-  }
-
-  Deadline tend() const noexcept {
-    return process == process_generation() ? position->tend() : std::nullopt;
+    if (position) position->close();
   }
 
   std::unique_ptr<StorageLock> lock{};
   std::shared_ptr<ReaderPosition> position{};  // a watch refers to it
-  std::uint32_t process = process_generation();
-  // The first damage that the Reader has passed and no call has returned, and where it begins.
-  std::optional<Error> unreported{};
-  std::uint64_t unreported_at = 0;
-  std::uint64_t dropped = 0;        // see Reader::dropped
-  std::uint64_t dropped_below = 0;  // a seek back does not count these again
+  std::uint64_t dropped = 0;                   // see Reader::dropped
+  std::uint64_t dropped_below = 0;             // a seek back does not count these again
 };
 
 // What a Reader has only with ReadOptions::newest_first. It lists the starts of some frames below its
@@ -50,6 +41,7 @@ struct BackwardScan {
   std::uint64_t top = 0;    // the records below it are still to be returned
   bool is_visible = false;  // `top` has been lowered to the visible end
   std::uint64_t span = 1;   // how many offsets to list next
+  std::uint64_t start = 0;  // of the log, when it was last seen at or below `top`
   std::vector<FrameStart> frames{};
   std::weak_ptr<const SegmentFile> file{};       // that has them
   std::vector<const std::byte*> records{};       // of the current frame, below `top`
@@ -72,7 +64,14 @@ inline bool varve_has_current_batches(const Reader& reader) noexcept;
 inline Result<void> varve_check_copy_of(Reader& reader);
 
 struct Reader::Impl {
-  Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options);
+  Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options, bool ignores_close);
+
+  // False if it was inherited through fork(), or made from a closed Log.
+  bool is_usable() const noexcept { return core_->here() && !is_from_closed_log_; }
+  Error refusal() const { return core_->here() ? Error(Errc::closed) : detail::inherited_error(); }
+  // Whether the last error repeats, however long the reader waits. One without a name has moved
+  // past damage.
+  bool is_stuck() const noexcept { return error_ && (name_ || *error_ != Errc::corrupt); }
 
   std::uint64_t next() const noexcept { return cursor_.frame().next; }
   bool at_until() const noexcept { return options_.until && next() >= options_.until->value; }
@@ -101,8 +100,6 @@ struct Reader::Impl {
   // For a reader with a name.
   void note_caught_up() noexcept;
   void release_segment() noexcept;
-  void note_damage(Offset from);
-  void note_reported() noexcept;
   struct Commit {
     Offset offset{};
     Epoch epoch{};
@@ -134,13 +131,16 @@ struct Reader::Impl {
   auto read_once(Advance advance) -> decltype(advance());
   bool update_list();
   Result<bool> see();
+  bool is_over() const noexcept;
+  bool note_end_of_scan() noexcept;
   Error error_at_end(const Error& error);
   Result<void> enter_segment();
   Result<void> open_segment();
+  void leave_segment();
   bool is_before_start() const noexcept;
   bool skips_dropped() const noexcept;
   void skip_dropped() noexcept;
-  Error out_of_range() const;
+  Error out_of_range(std::optional<OffsetRange> deleted = {}) const;
   Error lose(const std::string& text, OffsetRange offsets);
   Error lose_missing();
 
@@ -151,6 +151,11 @@ struct Reader::Impl {
   Result<bool> read_below_top(const std::function<Result<bool>()>& advance);
   std::uint64_t segment_floor(std::uint64_t offset) const;
 
+  const bool ignores_close_;  // see detail::reader_ignoring_close
+  const bool is_from_closed_log_;
+  std::uint64_t caught_up_at_;
+  bool has_finished_outlived_ = false;  // it has caught up since its Log was destroyed
+  std::uint64_t scanned_bytes_ = 0;     // of the segments that it has read through
   std::uint64_t version_ = no_version;
   std::shared_ptr<const detail::SegmentList>
       list_{};  // covers the offsets below the cursor's limit

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "read/reader_impl.hpp"
-#include "runtime/thread_number.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0 {
@@ -54,27 +54,18 @@ struct SharedReader::Impl {
     std::condition_variable& next_;
   };
 
-  // Damage that the Reader has passed. Neither a job nor the position goes beyond it, until a thread
-  // that has received the error asks for the next job.
-  struct Damage {
-    Error error;
-    Offset from;
-    std::set<std::uint64_t> told{};  // thread numbers
-  };
-
   explicit Impl(Reader from) : reader(std::move(from)), committed(reader.next_offset()) {}
 
-  bool is_here() const noexcept { return process == detail::process_generation(); }
+  bool is_here() const noexcept { return reader.impl_->core_->here(); }
+  Result<void> check_usable() const {
+    VARVE_TRY(reader.impl_->core_->check_here());
+    if (reader.impl_->name_) return {};
+    return Error(Errc::invalid_argument,
+                 "a SharedReader needs a named reader; open it with Log::open_reader");
+  }
   Offset position() const {
     if (!unfinished.empty()) return *unfinished.begin();
-    return damage ? damage->from : reader.next_offset();
-  }
-
-  // Other replicas have the damaged records, and would delete them after a commit beyond them.
-  template <class T>
-  bool awaits_repair(const Result<T>& result) const {
-    return !result.has_value() && result.error() == Errc::corrupt &&
-           reader.impl_->core_->replicated;
+    return reader.next_offset();
   }
 
   // Before take() returns an error that may last, so that its callers do not spin.
@@ -84,15 +75,7 @@ struct SharedReader::Impl {
                         [this] { return stopped.load(); });
   }
 
-  Error tell_damage() {
-    Error error = damage->error;  // first, because it may throw
-    damage->told.insert(detail::thread_number());
-    return error;
-  }
-
   Result<std::optional<OwnedRecord>> read() {
-    if (damage && !damage->told.contains(detail::thread_number())) return tell_damage();
-    damage.reset();
     // If the copy cannot be made, the record must be read again.
     struct Undo {
       Reader& of;
@@ -101,15 +84,7 @@ struct SharedReader::Impl {
         if (to) of.seek(*to);
       }
     };
-    const Offset from = reader.next_offset();
-    auto next = reader.next();
-    if (awaits_repair(next)) {
-      reader.seek(from);
-    } else if (!next.has_value() && reader.next_offset() > from && next.error() == Errc::corrupt) {
-      damage.emplace(Damage{std::move(next).error(), from});
-      return tell_damage();
-    }
-    VARVE_TRY_ASSIGN(const auto record, next);
+    VARVE_TRY_ASSIGN(const auto record, reader.next());
     if (!record) return std::optional<OwnedRecord>();
     Undo undo{reader, record->offset};
     std::optional<OwnedRecord> job = to_owned(*record);
@@ -144,14 +119,12 @@ struct SharedReader::Impl {
     return true;
   }
 
-  const std::uint32_t process = detail::process_generation();
   std::atomic<bool> stopped{false};
   std::mutex mutex;
   std::condition_variable may_take;
   std::condition_variable may_commit;
   Reader reader;
   std::set<Offset> unfinished;
-  std::optional<Damage> damage;
   Offset committed;
   int takers = 0;
   int committers = 0;
@@ -175,16 +148,13 @@ SharedReader::~SharedReader() {
 
 Result<std::optional<OwnedRecord>> SharedReader::take(std::chrono::milliseconds timeout) {
   Impl& self = *impl_;
-  if (!self.is_here()) return Errc::closed;
+  VARVE_TRY(self.check_usable());
   const detail::Deadline deadline = detail::deadline_after(timeout);
   Impl::Lock lock(self.mutex);
-  if (!self.reader.impl_->name_)
-    return Error(Errc::invalid_argument,
-                 "a SharedReader needs a named reader; open it with Log::open_reader");
   const Impl::Call call(self.takers, self.may_take);
   while (!self.stopped.load()) {
     auto job = self.read();
-    if (self.awaits_repair(job)) self.pause(lock, deadline);
+    if (!job.has_value() && job.error() == Errc::corrupt) self.pause(lock, deadline);
     if (!job.has_value() || *job) return job;
     if (self.committers == 0 && self.committed < self.position()) {
       const auto stored = [&] {
@@ -203,7 +173,7 @@ Result<std::optional<OwnedRecord>> SharedReader::take(std::chrono::milliseconds 
 
 Result<void> SharedReader::done(Offset offset) {
   Impl& self = *impl_;
-  if (!self.is_here()) return Errc::closed;
+  VARVE_TRY(self.check_usable());
   Impl::Lock lock(self.mutex);
   if (self.unfinished.erase(offset) == 0)
     return Error(Errc::invalid_argument, "the job at offset " + std::to_string(offset.value) +
@@ -221,6 +191,22 @@ Result<void> SharedReader::done(Offset offset) {
   return {};
 }
 
+Result<void> SharedReader::skip_to(Offset offset) {
+  Impl& self = *impl_;
+  VARVE_TRY(self.check_usable());
+  const std::lock_guard lock(self.mutex);
+  Reader::Impl& reader = *self.reader.impl_;
+  VARVE_TRY(reader.check_truncations());  // a seek would forget it, and skip the new records
+  if (offset.value <= reader.next()) return {};
+  const OffsetRange held{{reader.core_->marks.start.load()}, {reader.core_->marks.end.load()}};
+  if (offset > held.end)
+    return detail::range_error("cannot skip to offset " + std::to_string(offset.value) +
+                                   ": the log ends at " + std::to_string(held.end.value),
+                               held);
+  self.reader.seek(offset);
+  return {};
+}
+
 void SharedReader::stop() noexcept {
   Impl& self = *impl_;
   if (!self.is_here()) return;
@@ -232,7 +218,7 @@ void SharedReader::stop() noexcept {
 }
 
 Result<Watch> SharedReader::watch(WatchHandler ready) const {
-  if (!impl_->is_here()) return Errc::closed;
+  VARVE_TRY(impl_->reader.impl_->core_->check_here());
   const std::lock_guard lock(impl_->mutex);
   return impl_->reader.watch(std::move(ready));
 }

@@ -76,6 +76,7 @@ void Subscription::Impl::stop() noexcept {
 }
 
 Result<void> Subscription::Impl::status() const {
+  VARVE_TRY(core_->check_here());
   return failure_.happened() ? Result<void>(failure_.cause()) : Result<void>();
 }
 
@@ -90,13 +91,14 @@ void Subscription::Impl::advance_to(std::uint64_t offset) noexcept {
 }
 
 Result<void> Subscription::Impl::catch_up(std::uint64_t end, std::chrono::milliseconds timeout) {
+  VARVE_TRY(core_->check_here());
   const detail::Deadline deadline = detail::deadline_after(timeout);
   const auto is_reached = [&] { return has_state_.load() && next.load() >= end; };
   const auto refusal = [&](Errc code, const char* what) {
     return Error(code, "the subscription is at offset " + std::to_string(next.load()) + what);
   };
   for (bool registered = false;;) {
-    const bool has_ended = !here() || !active.load();
+    const bool has_ended = !active.load();
     if (is_reached()) return {};
     if (has_ended) {
       VARVE_TRY(status());
@@ -139,6 +141,7 @@ void Subscription::Impl::run() noexcept {
   pin_.reset();
   active.store(false);
   advanced_.notify_all();
+  if (options_.on_end && !stopping_) (void)detail::guarded([&] { options_.on_end(status()); });
   runner_.store({});  // a later thread may get this id
   if (orphan) detail::dispose_later(orphan);
 }
@@ -209,10 +212,9 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
     if (stopping_) return Step::end;
     if (next.load() != before) delivered_ = true;
     const auto status = reader_.status();
-    if (status) {
+    if (status || status.error() == Errc::closed)
       advance_to(reader_.next_offset().value);  // after a gap, too
-      return Step::go_on;
-    }
+    if (status) return Step::go_on;
     VARVE_TRY(meet(status.error()));
   }
 }

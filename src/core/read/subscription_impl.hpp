@@ -13,7 +13,6 @@
 #include "varve/checkpoint.hpp"
 #include "varve/detail/base/event_count.hpp"
 #include "varve/detail/base/failure.hpp"
-#include "varve/detail/base/process.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/error.hpp"
@@ -38,7 +37,7 @@ struct Subscription::Impl {
   }
   Result<void> start();
   void stop() noexcept;
-  bool here() const noexcept { return process_ == detail::process_generation(); }
+  bool here() const noexcept { return core_->here(); }
   bool runs_here() const noexcept { return runner_.load() == std::this_thread::get_id(); }
 
   std::atomic<std::uint64_t> next;
@@ -82,7 +81,6 @@ struct Subscription::Impl {
   std::atomic<std::thread::id> runner_{};
   detail::Failure failure_{};
   std::mutex stop_mutex_;
-  std::uint32_t process_ = detail::process_generation();
   std::unique_ptr<detail::ServiceThread> thread_{};  // ends before all of the above
 };
 

@@ -74,7 +74,8 @@ Result<Watch> start_watch(const std::shared_ptr<LogCore>& core, WatchRequest req
 
 Result<Watch> Reader::watch(WatchHandler ready) const {
   const Impl& reader = *impl_;
-  if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
+  VARVE_TRY(reader.core_->check_here());
+  if (reader.is_stuck()) return *reader.error_;
   if (reader.backward_)
     return Error(Errc::invalid_argument,
                  "a reader with ReadOptions::newest_first gets no new records; use Log::watch");
@@ -84,7 +85,7 @@ Result<Watch> Reader::watch(WatchHandler ready) const {
                                std::move(ready)};
   if (reader.name_) {
     request.position = reader.name_->position;
-    request.tend_at = reader.name_->tend();
+    request.tend_at = reader.name_->position->tend();
   }
   return detail::start_watch(reader.core_, std::move(request));
 }

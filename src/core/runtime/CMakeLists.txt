@@ -3,6 +3,7 @@ target_sources(
   varve PRIVATE
   background_thread.cpp
   batch.cpp
+  bytes.cpp
   certificates.cpp
   checksum.cpp
   checksum_avx2.cpp

@@ -15,12 +15,6 @@ std::optional<std::string> owned_text(const std::optional<Bytes>& view) {
   return std::string(text(*view));
 }
 
-template <class Text>
-std::optional<Bytes> borrowed_bytes(const std::optional<Text>& owner) {
-  if (!owner) return std::nullopt;
-  return bytes(*owner);
-}
-
 }  // namespace
 }  // namespace detail
 
@@ -80,7 +74,7 @@ Batch& Batch::operator=(const Batch& other) {
 
 Batch& Batch::operator=(Batch&& other) noexcept = default;
 
-Batch& Batch::add(const Record& record) {
+Batch& Batch::add_copy(const Record& record) {
   if (!storage_) storage_ = std::make_unique<Storage>();
   Record added{storage_->copy(record.key), storage_->copy(record.value), {}, record.timestamp};
   if (record.headers.empty()) {
@@ -97,23 +91,21 @@ Batch& Batch::add(const Record& record) {
   return *this;
 }
 
-Batch& Batch::add_stored(const RecordView& record) {
+Batch& Batch::add_copy(const RecordView& record) {
   const std::vector<Header> headers(record.headers.begin(), record.headers.end());
   return add(Record{record.key, record.value, headers, record.timestamp});
 }
 
-Batch& Batch::add_stored(const OwnedRecord& record) {
+Batch& Batch::add_copy(const OwnedRecord& record) {
   std::vector<Header> headers;
   headers.reserve(record.headers.size());
-  for (const OwnedHeader& header : record.headers)
-    headers.push_back({header.name, detail::borrowed_bytes(header.value)});
-  return add(Record{detail::borrowed_bytes(record.key), detail::borrowed_bytes(record.value),
-                    headers, record.timestamp});
+  for (const OwnedHeader& header : record.headers) headers.push_back({header.name, header.value});
+  return add(Record{record.key, record.value, headers, record.timestamp});
 }
 
-Batch& Batch::header(std::string_view name, std::optional<std::string_view> value) {
+Batch& Batch::header(AnyBytes name, std::optional<AnyBytes> value) {
   Record& record = last();
-  const Header added = storage_->copy(Header{name, detail::borrowed_bytes(value)});
+  const Header added = storage_->copy(Header{name, value});
   if (record.headers.empty())
     storage_->headers.emplace_back(1, added);
   else
@@ -122,7 +114,7 @@ Batch& Batch::header(std::string_view name, std::optional<std::string_view> valu
   return *this;
 }
 
-Batch& Batch::timestamp(Timestamp time) {
+Batch& Batch::timestamp(AnyTime time) {
   last().timestamp = time;
   return *this;
 }

@@ -1,9 +1,14 @@
 #include "varve/detail/base/clock.hpp"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <atomic>
 #include <chrono>
 #include <ctime>
 
 #include "platform/platform.hpp"
+#include "varve/detail/base/checksum.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -27,6 +32,27 @@ ClockReading read_system_clock() noexcept {
     const std::int64_t wall = now_ms(nullptr, Precision::exact);
     if (const std::int64_t after = uptime_ms(); after - before < 500) return {after, wall - after};
   }
+}
+
+std::string read_boot_id() {
+  std::string line(64, '\0');
+  const int file = ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+  if (file < 0) return {};
+  const ssize_t size = ::read(file, line.data(), line.size());
+  ::close(file);
+  line.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
+  return line.substr(0, line.find('\n'));
+}
+
+Boot system_boot() {
+  // Not a guarded static, which a fork could leave locked.
+  static std::atomic<std::uint64_t> id{0};
+  if (std::uint64_t unknown = 0; id.load() == unknown) {
+    const std::string name = read_boot_id();
+    id.compare_exchange_strong(unknown,
+                               (name.empty() ? random_bits(nullptr) : checksum(bytes(name))) | 1);
+  }
+  return {id.load(), Timestamp(std::chrono::milliseconds(read_system_clock().boot_ms))};
 }
 
 std::uint64_t random_bits(Environment* environment) noexcept {

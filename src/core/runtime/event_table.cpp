@@ -37,6 +37,7 @@ constexpr EventInfo all_events[] = {
     info(all::subscription_failed),
     info(all::clock_skew),
     info(all::clock_jumped),
+    info(all::unsafe_file_system),
     info(all::sigbus_handler_replaced),
     info(all::compacted),
     info(all::compaction_failed),

@@ -123,6 +123,17 @@ Result<void> apply_file_mode(const Directory& directory, const std::string& name
   return failure(directory.path_of(name), "chmod");
 }
 
+void give_to_parent_owner(const Directory& directory) {
+  struct stat open {};
+  struct stat named {};
+  // The parent's owner could have put a link in its place.
+  if (::geteuid() != 0 || ::fstat(directory.fd.get(), &open) != 0 ||
+      ::lstat(directory.path.c_str(), &named) != 0 || !same_file(open, named))
+    return;
+  if (const auto parent = status_at(directory, ".."))
+    set_owner(directory.fd, parent->st_uid, parent->st_gid);
+}
+
 void apply_directory_mode(const Directory& directory) noexcept {
   struct stat status {};
   if (!directory.file_mode || ::fstat(directory.fd.get(), &status) != 0) return;

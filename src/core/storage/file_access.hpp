@@ -32,6 +32,9 @@ Result<Descriptor> open_or_create(const Directory& directory, const std::string&
 // file systems without modes are left as they are.
 Result<void> apply_file_mode(const Directory& directory, const std::string& name);
 
+// As root, gives a directory that was just made the owner and group of its parent.
+void give_to_parent_owner(const Directory& directory);
+
 // Lets every class that the explicit file mode allows to read files enter the directory.
 void apply_directory_mode(const Directory& directory) noexcept;
 

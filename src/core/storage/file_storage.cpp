@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -156,10 +155,7 @@ class FileStorage final : public StorageBackend {
   std::optional<std::uint64_t> available_bytes() const noexcept override {
     const auto use = directory_->try_use();
     if (!use) return std::nullopt;
-    struct statvfs status {};
-    // A tmpfs without a limit reports no blocks at all.
-    if (::fstatvfs(fd(), &status) != 0 || status.f_blocks == 0) return std::nullopt;
-    return std::uint64_t{status.f_bavail} * status.f_frsize;
+    return free_bytes(*directory_);
   }
 
   Result<void> sync_names() override {
@@ -294,6 +290,48 @@ Result<bool> make_directory(const std::string& path, mode_t directory_mode) {
   return true;
 }
 
+enum class Missing : std::uint8_t { fail, make, make_for_parent_owner };
+
+Result<std::shared_ptr<StorageBackend>> open_directory_storage(
+    const std::filesystem::path& directory, Missing missing,
+    std::optional<std::uint32_t> file_mode) {
+  VARVE_TRY(check_file_mode(file_mode));
+  if (directory.native().find('\0') != std::string::npos) {
+    return Error(Errc::invalid_argument, "the path contains a zero byte");
+  }
+  bool made = false;
+  if (missing != Missing::fail) {
+    VARVE_TRY_ASSIGN(made, make_directory(directory.native(), directory_mode_for(file_mode)));
+  }
+  Descriptor fd = above_standard(
+      retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!fd) return failure(directory.native(), "open");
+
+  // Messages stay right when the host changes its working directory.
+  std::error_code unknown;
+  std::filesystem::path full = std::filesystem::absolute(directory, unknown);
+  if (unknown) full = directory;
+  if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
+    full = full.parent_path();
+  }
+  auto opened = new_shared<Directory>();
+  opened->copy_on_write = platform::is_copy_on_write(fd.get());
+  if (opened->copy_on_write) opened->quota = platform::quota_of(fd.get());
+  opened->fd = std::move(fd);
+  opened->path = full.native();
+  opened->file_mode = file_mode;
+  if (made) {
+    if (missing == Missing::make_for_parent_owner) give_to_parent_owner(*opened);
+    auto synced = sync_own_name(*opened);
+    // Of a parent that may be written but not read, all of the file system will do.
+    if (!synced && synced.error().code() == std::errc::permission_denied &&
+        platform::sync_file_system(opened->fd.get()) == 0)
+      synced = {};
+    if (!synced) return synced.error();
+  }
+  return std::shared_ptr<StorageBackend>(new_shared<FileStorage>(std::move(opened), made));
+}
+
 }  // namespace
 }  // namespace detail
 
@@ -305,41 +343,23 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
 Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
                                                           bool create,
                                                           std::optional<std::uint32_t> file_mode) {
-  VARVE_TRY(detail::check_file_mode(file_mode));
-  if (directory.native().find('\0') != std::string::npos) {
-    return Error(Errc::invalid_argument, "the path contains a zero byte");
-  }
-  bool made = false;
-  if (create) {
-    VARVE_TRY_ASSIGN(
-        made, detail::make_directory(directory.native(), detail::directory_mode_for(file_mode)));
-  }
-  detail::Descriptor fd = detail::above_standard(
-      detail::retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-  if (!fd) return detail::failure(directory.native(), "open");
+  return detail::open_directory_storage(
+      directory, create ? detail::Missing::make : detail::Missing::fail, file_mode);
+}
 
-  // Messages stay right when the host changes its working directory.
-  std::error_code unknown;
-  std::filesystem::path full = std::filesystem::absolute(directory, unknown);
-  if (unknown) full = directory;
-  if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
-    full = full.parent_path();
-  }
-  auto opened = detail::new_shared<detail::Directory>();
-  opened->copy_on_write = detail::platform::is_copy_on_write(fd.get());
-  opened->fd = std::move(fd);
-  opened->path = full.native();
-  opened->file_mode = file_mode;
-  if (made) {
-    auto synced = detail::sync_own_name(*opened);
-    // Of a parent that may be written but not read, all of the file system will do.
-    if (!synced && synced.error().code() == std::errc::permission_denied &&
-        detail::platform::sync_file_system(opened->fd.get()) == 0)
-      synced = {};
-    if (!synced) return synced.error();
-  }
-  return std::shared_ptr<StorageBackend>(
-      detail::new_shared<detail::FileStorage>(std::move(opened), made));
+Result<std::shared_ptr<StorageBackend>> open_restore_target(
+    const std::filesystem::path& directory, std::optional<std::uint32_t> file_mode) {
+  return detail::open_directory_storage(directory, detail::Missing::make_for_parent_owner,
+                                        file_mode);
+}
+
+std::string file_system_risk(const std::filesystem::path& directory) {
+  const detail::Descriptor fd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (fd && detail::platform::is_on_network(fd.get()))
+    return "a network file system may neither exclude other writers nor keep synced records";
+  if (fd && detail::platform::lacks_journal(fd.get()))
+    return "ext4 without a journal can lose synced files when the power fails";
+  return {};
 }
 
 }  // namespace varve::inline v0

@@ -7,7 +7,9 @@
 
 #include <sys/statvfs.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "platform/platform.hpp"
@@ -23,15 +25,27 @@ inline constexpr std::uint64_t rewrite_reserve_bytes = 1U << 20U;
 // Must stay free after a file has grown. The difference lets a full log be truncated and rolled.
 inline constexpr std::uint64_t growth_reserve_bytes = 4U << 20U;
 
+// Within the directory's quota, if it has one. The caller keeps its descriptor open.
+inline std::optional<std::uint64_t> free_bytes(const Directory& directory) noexcept {
+  struct statvfs status {};
+  // A tmpfs without a limit reports no blocks at all.
+  if (::fstatvfs(directory.fd.get(), &status) != 0 || status.f_blocks == 0) return std::nullopt;
+  const std::uint64_t on_disk = std::uint64_t{status.f_bavail} * status.f_frsize;
+  return directory.quota.empty() ? on_disk
+                                 : std::min(on_disk, platform::room_in_quota(directory.quota));
+}
+
 // Returns Errc::no_space if `directory` is on a copy-on-write file system with less than `bytes`
 // free. `path` names the file in the error.
 inline Result<void> require_free(const Directory& directory, std::uint64_t bytes,
                                  const std::string& path) {
-  struct statvfs status {};
   if (!directory.copy_on_write) return {};
   VARVE_TRY_ASSIGN(const auto use, directory.idle.use());
-  if (::fstatvfs(directory.fd.get(), &status) != 0) return {};
-  const std::uint64_t available = status.f_bavail * static_cast<std::uint64_t>(status.f_frsize);
+  std::uint64_t available = free_bytes(directory).value_or(bytes);
+  // A quota counts unwritten pages twice, and deleted files until the next commit.
+  if (available < bytes && !directory.quota.empty() &&
+      platform::sync_file_system(directory.fd.get()) == 0)
+    available = free_bytes(directory).value_or(bytes);
   if (available >= bytes) return {};
   return advised(
       {Errc::no_space, path + ": the copy-on-write file system has " + std::to_string(available) +

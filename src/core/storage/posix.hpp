@@ -65,6 +65,7 @@ struct Directory final : IdleDescriptors::Holder {
   std::string path;
   std::optional<std::uint32_t> file_mode{};  // nullopt: that of the log's existing files
   bool copy_on_write = false;
+  std::string quota{};                      // see platform::quota_of
   pid_t process = ::getpid();               // that opened it
   mutable std::atomic<bool> locked{false};  // the writer's lock uses `fd`
   mutable std::atomic<bool> has_fast_commit{false};

@@ -1,4 +1,5 @@
 // The HTTP API, as far as the console uses it. Paths are relative, so a proxy may add a prefix.
+import { parseExact } from './record_json.js';
 
 /**
  * @typedef {string | {base64: string} | null} Data
@@ -97,7 +98,7 @@ export async function request(path, { method = 'GET', body, signal, repeatable =
     body: body && JSON.stringify(body),
   }).catch(() => null);
   clearTimeout(timer);
-  const reply = response?.status === 204 ? {} : await response?.json().catch(() => null);
+  const reply = response?.status === 204 ? {} : await response?.text().then(parseExact).catch(() => null);
   if (response?.ok && reply) return reply;
   if (reply?.error?.message) throw new Refusal(reply.error);
   // A proxy answers with 502 or 504 also after it has passed the request on.

@@ -4,10 +4,14 @@ import { h, select, stack, warning } from './dom.js';
 import { openForm } from './form.js';
 import { settingValue } from './units.js';
 
-/** @type {(text: string, what: string) => {name: string, value: string}[]} */
+/**
+ * Lines of name=value or name: value. A name such as ce:type may have a colon too.
+ * @type {(text: string, what: string) => {name: string, value: string}[]}
+ */
 function parsePairs(text, what) {
   return text.split(/\r?\n/).filter((line) => line.trim()).map((line) => {
-    const match = /^([^=:]+)[=:](.*)$/.exec(line);
+    // An = at the end of the line may be the padding of base64.
+    const match = /^(\s*\w[\w.:-]*\s*)=(?!=*\s*$)(.*)$/.exec(line) ?? /^([^=:]+)[=:](.*)$/.exec(line);
     if (!match) throw new Error(`${what}: write "${line}" as name=value.`);
     return { name: match[1].trim(), value: match[2].trim() };
   });
@@ -52,6 +56,20 @@ export async function deleteTopic(topic) {
 }
 
 /**
+ * Produces what was typed into the form, and returns where it is stored.
+ * @type {(topic: string, values: Record<string, string>) => Promise<{partition: number, offset: number}>}
+ */
+export async function sendRecord(topic, { partition, key, value, headers }) {
+  const body = {
+    key: key || null,
+    value: value.replaceAll('\r\n', '\n'),
+    headers: parsePairs(headers, 'Headers'),
+  };
+  const query = partition && `?partition=${partition}`;
+  return (await request(`${topicPath(topic)}/records${query}`, { method: 'POST', body })).records[0];
+}
+
+/**
  * @param {import('./api.js').TopicDetail} topic
  * @param {(place: {partition: number, offset: number}) => void} produced
  */
@@ -63,14 +81,5 @@ export function produceRecord(topic, produced) {
     Value: h('textarea', { name: 'value', rows: '7', placeholder: '{"status": "paid"}' }),
     'Headers, one per line (optional)':
       h('textarea', { name: 'headers', rows: '2', placeholder: 'source=console' }),
-  }, async ({ partition, key, value, headers }) => {
-    const body = {
-      key: key || null,
-      value: value.replaceAll('\r\n', '\n'),
-      headers: parsePairs(headers, 'Headers'),
-    };
-    const query = partition && `?partition=${partition}`;
-    const reply = await request(`${topicPath(topic.name)}/records${query}`, { method: 'POST', body });
-    produced(reply.records[0]);
-  });
+  }, async (values) => produced(await sendRecord(topic.name, values)));
 }

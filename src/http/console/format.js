@@ -34,14 +34,14 @@ export function duration(milliseconds) {
  * The server writes a time as a number if it has no date.
  * @param {string | number} timestamp
  */
-export const timeOf = (timestamp) => (typeof timestamp === 'number' ? timestamp : Date.parse(timestamp));
+export const timeOf = (timestamp) => (/^-?\d+$/.test(`${timestamp}`) ? Number(timestamp) : Date.parse(`${timestamp}`));
 
 /**
  * Local time, with milliseconds.
  * @param {string | number} timestamp
  */
 export function time(timestamp) {
-  const utc = new Date(timestamp);
+  const utc = new Date(timeOf(timestamp));
   const local = new Date(utc.getTime() - utc.getTimezoneOffset() * 60_000);
   if (Number.isNaN(local.getTime())) return `${timestamp} ms`;
   return local.toISOString().replace('T', ' ').replace('Z', '');

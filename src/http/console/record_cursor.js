@@ -1,5 +1,6 @@
 // Reads several partitions page by page, forwards or backwards, merged by time.
 import { PREVIEW_BYTES, isOutOfRange, request, topicPath } from './api.js';
+import { timeOf } from './format.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
@@ -119,7 +120,7 @@ export class RecordCursor {
    */
   async readInto(records) {
     const order = (/** @type {PartitionCursor} */ cursor) =>
-      this.direction * new Date(cursor.buffer[0].timestamp).getTime();
+      this.direction * timeOf(cursor.buffer[0].timestamp);
     for (let i = 0; i < PAGE; i++) {
       await Promise.all(this.cursors.map((cursor) => cursor.fill()));
       const ready = this.cursors.filter((cursor) => cursor.buffer.length);

@@ -4,6 +4,7 @@ import { topicPath } from './api.js';
 import { loading, notice } from './dom.js';
 import { timeOf } from './format.js';
 import { readEvents } from './record_events.js';
+import { parseExact } from './record_json.js';
 
 const RECORDS_MAX = 500;
 const RENDER_MS = 250;
@@ -88,7 +89,7 @@ export class RecordTail {
   /** @param {import('./record_events.js').ServerEvent} event */
   #receive({ id, event, data }) {
     if (id === this.#lastId && !this.#ending && (event || !data)) return;
-    if (data && !event) this.#add(JSON.parse(data));
+    if (data && !event) this.#add(parseExact(data));
     this.#lastId = id ?? this.#lastId;
     this.#ending = null;
     if (this.#renderPending) return;

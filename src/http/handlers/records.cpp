@@ -20,6 +20,9 @@ namespace {
 
 using Cursors = std::vector<EventStream::Cursor>;
 
+constexpr std::string_view from_advice =
+    "to go on, read from an offset that the partition has, or with from=start or from=end";
+
 // The parameter `from`.
 struct From {
   enum class Kind : std::uint8_t { start, offset, before_end, time };
@@ -99,7 +102,7 @@ std::int64_t offset_in(const PartitionBounds& bounds, std::int64_t high_watermar
     return std::max(bounds.end - back, bounds.start);
   }
   if (from.value < bounds.start || from.value > high_watermark)
-    throw outside_partition(from.value, bounds);
+    throw outside_partition(from.value, bounds, "from", from_advice);
   return from.value;
 }
 
@@ -167,7 +170,17 @@ bool is_browser_event_source(const Request& request) {
          request.header("user-agent").value_or("").starts_with("Mozilla/");
 }
 
-void describe_stream(NamedValues& headers, const stream::TopicMetadata& topic, bool unverified) {
+// A topic that is created again reuses its offsets, so a client that continues names the one it means.
+stream::TopicPtr topic_to_read(Exchange& exchange) {
+  stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
+  if (const auto id = exchange.parameter("topic_id"); id && *id != stream::to_text(topic->id))
+    throw Failure(410, "stream_ended",
+                  "the topic was deleted and created again; read the new one without topic_id",
+                  "topic_id");
+  return topic;
+}
+
+void describe_source(NamedValues& headers, const stream::TopicMetadata& topic, bool unverified) {
   headers.emplace_back("Varve-Topic-Id", stream::to_text(topic.id));
   if (unverified) headers.emplace_back("Varve-Resume", "unverified");
   headers.emplace_back("Access-Control-Expose-Headers", "Varve-Topic-Id, Varve-Resume");
@@ -175,10 +188,7 @@ void describe_stream(NamedValues& headers, const stream::TopicMetadata& topic, b
 
 void tail(Exchange& exchange, bool whole_topic) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
-  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
-  if (const auto id = exchange.parameter("topic_id"); id && *id != stream::to_text(topic->id))
-    throw Failure(410, "stream_ended",
-                  "the topic was deleted and created again; start a new stream", "topic_id");
+  const stream::TopicPtr topic = topic_to_read(exchange);
   const auto resumed = parse_event_id(exchange.request.header("last-event-id").value_or(""));
   const From from = parse_from(exchange, "end");
   const bool follow = follows(exchange);
@@ -188,7 +198,7 @@ void tail(Exchange& exchange, bool whole_topic) {
         cursor = {cursor.partition, found->second, follow || found->second != cursor.end};
     const bool unverified = !resumed.empty() && !resumed.contains(topic_tag_partition) &&
                             !exchange.parameter("topic_id");
-    describe_stream(exchange.response_headers, *topic, unverified);
+    describe_source(exchange.response_headers, *topic, unverified);
     exchange.respond(std::make_shared<EventStream>(
         exchange.context(),
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
@@ -207,9 +217,10 @@ void tail(Exchange& exchange, bool whole_topic) {
 
 void send_page(Exchange& exchange, std::int32_t partition, const Page& page) {
   // Retention may have overtaken the read.
-  if (page.status.code == stream::Errc::offset_out_of_range && page.next_offset < page.start_offset)
-    throw outside_partition(page.next_offset, {partition, page.start_offset, page.end_offset});
-  require_ok(page.status);
+  if (page.status.code == stream::Errc::offset_out_of_range)
+    throw outside_partition(page.next_offset, {partition, page.start_offset, page.end_offset},
+                            "from", from_advice);
+  if (!page.status.ok()) throw read_failure(page.status);
   constexpr std::size_t envelope_bytes_max = 128;
   std::string body = R"({"records":[)";
   body.reserve(page.text.size() + envelope_bytes_max);
@@ -293,7 +304,8 @@ void produce_records(Exchange& exchange) {
 
 void read_records(Exchange& exchange) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
-  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
+  const stream::TopicPtr topic = topic_to_read(exchange);
+  describe_source(exchange.response_headers, *topic, false);
   PageRequest request;
   request.from = partition_in_path(exchange, *topic);
   request.isolation = isolation_of(exchange);

@@ -91,6 +91,8 @@ void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResp
   response.error = call.authorize_cluster(Operation::describe);
   if (response.error != Code::none) return;
   response.has_diagnosis = true;
+  if (std::string risk = call.service().file_system_risk(); !risk.empty())
+    response.file_system_risk = std::move(risk);
   const bool of_both = request.of_both.value_or(false);
   const auto reply = [&call, &response, of_both](stream::Findings all) {
     // VarveStatus has it.

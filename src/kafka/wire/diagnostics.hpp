@@ -51,13 +51,16 @@ struct VarveHealthResponse {
   Code error = Code::none;
   NullableString message{};
   Array<Finding> findings{};
-  std::optional<bool> is_of_topics{};   // the request's topics were applied
-  std::optional<bool> has_diagnosis{};  // all checks were run
+  std::optional<bool> is_of_topics{};        // the request's topics were applied
+  std::optional<bool> has_diagnosis{};       // all checks were run
+  std::optional<String> file_system_risk{};  // of the node that answers
   template <class A>
   void io(A& a) {
     a(error), a(message), a(findings);
   }
-  void tags(auto visit) { visit(0, is_of_topics), visit(1, has_diagnosis); }
+  void tags(auto visit) {
+    visit(0, is_of_topics), visit(1, has_diagnosis), visit(2, file_system_risk);
+  }
 };
 
 struct VarveHealthRequest {

@@ -137,6 +137,7 @@ Result<void> import_log(const fs::path& source, const fs::path& destination,
 
   const fs::path scratch = target.string() + ".importing";
   VARVE_TRY(clear_scratch(scratch));  // if it is the source, the lock refuses
+  VARVE_TRY(open_restore_target(scratch, options.file_mode));
   if (auto built = build_replica(*image, plain, scratch, options); !built) {
     (void)clear_scratch(scratch);
     return built;

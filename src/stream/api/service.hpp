@@ -103,6 +103,7 @@ class VARVE_EXPORT DirectService : public Service {
 
   // For the diagnosis. What the parts of this node report:
   virtual Findings own_findings() const { return {}; }
+  virtual std::string file_system_risk() const { return {}; }  // see file_storage.hpp
   // These live as long as this object. Only a test's stand-in has none.
   virtual FindingBoard* finding_board() { return nullptr; }
   virtual FindingHistory* finding_history() { return nullptr; }

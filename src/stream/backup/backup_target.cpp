@@ -64,7 +64,7 @@ Result<std::shared_ptr<StorageBackend>> BackupTarget::add(const std::string& fol
 }
 
 Result<std::shared_ptr<StorageBackend>> BackupTarget::storage(const std::string& name) const {
-  return open_file_storage(path_of(name), true, file_mode_);
+  return open_restore_target(path_of(name), file_mode_);
 }
 
 std::string BackupTarget::new_scratch(const std::string& folder) {

@@ -80,7 +80,7 @@ bool is_broker_running(const std::filesystem::path& directory) {
 
 Result<void> store_small_file(const std::filesystem::path& file, std::string_view contents,
                               std::optional<std::uint32_t> mode) {
-  VARVE_TRY_ASSIGN(const auto folder, open_file_storage(file.parent_path(), true, mode));
+  VARVE_TRY_ASSIGN(const auto folder, open_restore_target(file.parent_path(), mode));
   VARVE_TRY_ASSIGN(const auto opened, folder->open(file.filename().string(), OpenMode::create));
   VARVE_TRY(opened->write_at({0}, bytes(contents)));
   VARVE_TRY(opened->sync());

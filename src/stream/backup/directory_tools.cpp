@@ -64,7 +64,7 @@ Result<SalvagedFolder> salvage_folder(const std::filesystem::path& directory,
   VARVE_TRY(store_small_file(directory / copy_stamp, "", std::nullopt));
   std::error_code ignored;
   std::filesystem::remove(directory / backup_stamp, ignored);
-  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory / folder, true));
+  VARVE_TRY_ASSIGN(const auto storage, open_restore_target(directory / folder));
   if (is_blank_folder(directory, folder))
     return SalvagedFolder{folder, {true, 0, {folder_damage(folder, "the whole log is missing")}}};
   VARVE_TRY_ASSIGN(SalvageReport report, salvage(*storage));
@@ -105,6 +105,7 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
   if (!lock.has_value() && (lock.error() == varve::Errc::locked || !is_unused)) return lock.error();
   folders.erase(shared_journal);  // the copy of each log includes its part
   VARVE_TRY_ASSIGN(const auto source, open_file_volume(from));
+  VARVE_TRY(open_restore_target(to, file_mode));
   BackupTarget target(to, file_mode);
   VARVE_TRY(target.open());
   BackupReport report;

@@ -56,6 +56,13 @@ Timestamp BrokerClock::expiry_horizon() noexcept {
   return Timestamp(Millis(agreed_->is_narrow() ? guard_.observe(earliest) : earliest.wall_ms()));
 }
 
+// Each run counts as a boot, because a broker trusts the clock at its start. A cluster stamps by the
+// majority, so that no step of one clock matters.
+std::optional<Boot> BrokerClock::boot() noexcept {
+  if (in_cluster_) return std::nullopt;
+  return Boot{run_, Timestamp(Millis(detail::read_system_clock().boot_ms))};
+}
+
 void BrokerClock::join_cluster() {
   const std::lock_guard lock(mutex_);
   latest_ms_ = unknown;

@@ -32,6 +32,7 @@ class VARVE_EXPORT BrokerClock final : public Environment {
 
   Timestamp now() noexcept override;
   Timestamp expiry_horizon() noexcept override;
+  std::optional<Boot> boot() noexcept override;
   std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
 
   // From now on only follow() sets the time, and nothing expires before it has.
@@ -45,6 +46,7 @@ class VARVE_EXPORT BrokerClock final : public Environment {
   static constexpr std::int64_t unknown = INT64_MIN;
 
   const std::int64_t started_ms_ = detail::uptime_ms();
+  const std::uint64_t run_ = detail::random_bits(nullptr) | 1;
   std::atomic<bool> in_cluster_{false};
   std::atomic<std::int64_t> latest_ms_{unknown};  // so that now() needs no lock
   std::mutex mutex_;

@@ -4,7 +4,6 @@
 #include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
-#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -29,16 +28,6 @@ std::string superblock_id(const struct statx& file) {
 }
 
 }  // namespace
-
-std::string read_boot_id() {
-  const int file = ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-  if (file < 0) return {};
-  std::string line(64, '\0');
-  const ssize_t size = ::read(file, line.data(), line.size());
-  ::close(file);
-  line.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
-  return line.substr(0, line.find('\n'));
-}
 
 std::string read_mount_id(const std::filesystem::path& path) {
   struct statx file {};

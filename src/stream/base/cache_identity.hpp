@@ -6,9 +6,6 @@
 
 namespace varve::inline v0::stream {
 
-// The kernel's; empty if it is unknown.
-std::string read_boot_id();
-
 // Within one boot, it changes whenever the file system of `path` has been unmounted everywhere,
 // which ends its cache. Empty if the kernel does not tell. It needs no file descriptor.
 std::string read_mount_id(const std::filesystem::path& path);

@@ -60,6 +60,7 @@ struct Context {
   std::shared_ptr<ReadAhead> read_ahead = make_read_ahead(*this);
   std::shared_ptr<BrokerClock> clock = install_broker_clock(options);  // may be null
   DeletionRules deletion{options};
+  std::string file_system_risk{};  // of the volume; set before the node starts
 
   // For stamps. Nothing may be deleted by it.
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }

@@ -10,6 +10,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/base/memory_shares.hpp"
+#include "varve/file_storage.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -42,6 +43,11 @@ void NodeCapacity::open(bool in_cluster) {
   context_.log(LogLevel::info, "resource_limits",
                {capacity_field("memory_bytes", options.memory_bytes),
                 capacity_field("node_partitions_max", partitions_max())});
+  if (const std::string directory = context_.volume->describe(); directory.starts_with('/'))
+    context_.file_system_risk = file_system_risk(directory);
+  if (!context_.file_system_risk.empty())
+    context_.log(LogLevel::warn, "broker_file_system_unsafe",
+                 {{"what", context_.file_system_risk}});
 }
 
 // The reserve is for the broker's own logs, listeners, files that are open briefly, the tier store

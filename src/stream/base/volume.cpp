@@ -9,6 +9,7 @@
 
 #include "stream/base/cache_identity.hpp"
 #include "stream/base/own_files.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
@@ -53,13 +54,19 @@ class SpaceTally {
   std::uint64_t total_ = 0;
 };
 
+// What root creates in a broker's directory belongs to the owner of that.
+Result<std::shared_ptr<StorageBackend>> open_owned_folder(const std::filesystem::path& path,
+                                                          bool create) {
+  return create ? open_restore_target(path) : open_file_storage(path, false);
+}
+
 // Keeps a folder open that all partitions write to, because each new handle syncs the folder's
 // parent once. The handle also keeps the inode number from being reused.
 class SharedFolder {
  public:
   Result<std::shared_ptr<StorageBackend>> open(const std::filesystem::path& path, bool create) {
     struct stat status {};
-    if (::stat(path.c_str(), &status) != 0) return open_file_storage(path, create);
+    if (::stat(path.c_str(), &status) != 0) return open_owned_folder(path, create);
     const std::pair identity(status.st_dev, status.st_ino);
     const std::lock_guard lock(mutex_);
     if (!folder_ || identity != identity_) {
@@ -91,7 +98,7 @@ class FileVolume final : public Volume {
   Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
     VARVE_TRY(check(folder));
     if (folder == "_producers") return snapshots_.open(path_ / folder, create);
-    return open_file_storage(path_ / folder, create);
+    return open_owned_folder(path_ / folder, create);
   }
 
   Result<void> remove(std::string_view folder) override {
@@ -133,7 +140,7 @@ class FileVolume final : public Volume {
   std::shared_ptr<StorageBackend> root_;
   std::filesystem::path path_;
   SharedFolder snapshots_;
-  const std::string boot_id_ = read_boot_id();
+  const std::string boot_id_ = detail::read_boot_id();
 };
 
 class MemoryVolume final : public Volume {

@@ -2,6 +2,8 @@
 #include <thread>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -24,12 +26,28 @@ Error partition_error(const TopicPartition& partition, const Status& status,
       {.damaged = status.damaged, .available = available});
 }
 
-std::optional<OffsetRange> available_offsets(const FetchedPartition& result) {
-  if (result.status.code != Errc::offset_out_of_range || result.log_start_offset < 0 ||
+std::optional<OffsetRange> available_offsets(Errc code, const FetchedPartition& result) {
+  if (code != Errc::offset_out_of_range || result.log_start_offset < 0 ||
       result.high_watermark < result.log_start_offset)
     return std::nullopt;
   return OffsetRange{{static_cast<std::uint64_t>(result.log_start_offset)},
                      {static_cast<std::uint64_t>(result.high_watermark)}};
+}
+
+std::optional<std::int64_t> resume_point(const FetchedPartition& result, std::int64_t position,
+                                         bool was_sought) {
+  if (const auto& damaged = result.status.damaged)
+    return std::max(static_cast<std::int64_t>(damaged->end.value), position + 1);
+  if (!available_offsets(result.status.code, result)) return std::nullopt;
+  if (position < result.log_start_offset) return result.log_start_offset;
+  if (position > result.high_watermark && !was_sought) return result.high_watermark;
+  return std::nullopt;
+}
+
+Location location_of(const TopicPartition& partition, std::int64_t offset) {
+  return {partition.topic,
+          static_cast<std::uint32_t>(partition.partition),
+          {static_cast<std::uint64_t>(offset)}};
 }
 
 }  // namespace
@@ -37,6 +55,10 @@ std::optional<OffsetRange> available_offsets(const FetchedPartition& result) {
 Consumer::Impl::Impl(std::shared_ptr<Service> service, std::vector<std::string> topics,
                      ConsumerOptions options)
     : service_(std::move(service)), topics_(std::move(topics)), options_(std::move(options)) {
+  for (const std::string& name : topics_) {
+    if (const TopicPtr topic = service_->catalog().topic(name))
+      first_partition_counts_[topic->id] = topic->partitions.size();
+  }
   if (!options_.group.empty()) membership_.emplace(*service_, topics_, options_, *wakeup_);
 }
 
@@ -126,9 +148,16 @@ Result<void> Consumer::Impl::look_up_positions() {
   return result;
 }
 
+bool Consumer::Impl::is_new(const TopicPartition& partition, const Cursor& cursor) const {
+  const auto count = first_partition_counts_.find(cursor.topic_id);
+  return count == first_partition_counts_.end() ||
+         std::cmp_greater_equal(partition.partition, count->second);
+}
+
 Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& cursor) {
-  const std::int64_t where =
-      options_.start == Start::earliest ? ListOffset::earliest : ListOffset::latest;
+  const std::int64_t where = options_.start == Start::earliest || is_new(partition, cursor)
+                                 ? ListOffset::earliest
+                                 : ListOffset::latest;
   if (!cursor.resetting.valid())
     service_->send(ListOffset{partition, where, options_.isolation},
                    wakeup_->complete(cursor.resetting));
@@ -187,6 +216,28 @@ void Consumer::Impl::accept_results() {
     accept(fetching_.partitions[i], std::move(results[i]));
 }
 
+// Returns the error that next() reports.
+std::optional<Error> Consumer::Impl::note_outcome(const FetchPartition& wanted,
+                                                  const FetchedPartition& result, Cursor& cursor) {
+  Status status = result.status;
+  if (status.code == Errc::leader_not_available) return std::nullopt;
+  if (!cursor.is_truncated())
+    cursor.resume = resume_point(result, wanted.offset, cursor.sought == wanted.offset);
+  if (cursor.is_truncated()) {
+    status = {Errc::offset_out_of_range,
+              fmt::format("the partition has lost offsets [{}, {}), or never had them",
+                          *cursor.resume, wanted.offset)};
+  } else if (status.ok()) {
+    cursor.sought.reset();
+    return std::nullopt;
+  }
+  cursor.paused_until = Clock::now() + pause_after_error;
+  if (status.code == Errc::unknown_topic_or_partition) return std::nullopt;
+  const Error error = partition_error(wanted.from, status, available_offsets(status.code, result));
+  if (!cursor.resume) return error;
+  return detail::advised(error, "; to go on without them, seek() to Consumer::resume_points()");
+}
+
 void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition result) {
   const auto found = cursors_.find(wanted.from);
   if (found == cursors_.end() || found->second.position != wanted.offset) return;
@@ -195,18 +246,7 @@ void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition resul
     check_at_ = {};
     return;
   }
-  const Errc code = result.status.code;
-  std::optional<Error> error;
-  if (code == Errc::none) cursor.sought.reset();
-  const bool sought_too_far =
-      cursor.sought == wanted.offset && wanted.offset > result.high_watermark;
-  if (code == Errc::offset_out_of_range && !sought_too_far) {
-    if (auto moved = reset(wanted.from, cursor); !moved) error = moved.error();
-  } else if (code != Errc::none && code != Errc::leader_not_available) {
-    cursor.paused_until = Clock::now() + pause_after_error;
-    if (code != Errc::unknown_topic_or_partition)
-      error = partition_error(wanted.from, result.status, available_offsets(result));
-  }
+  std::optional<Error> error = note_outcome(wanted, result, cursor);
   if (error || !result.batches.empty())
     fetched_.push_back(
         {wanted.from, &cursor, {std::move(result), wanted.offset}, std::move(error)});
@@ -245,6 +285,7 @@ Clock::time_point Consumer::Impl::recent_time() {
 }
 
 Result<std::optional<Message>> Consumer::Impl::next(Millis timeout) {
+  if (service_->is_closed()) return closed_status().error();
   // It may leave records for try_next(), which alone lowers the flag.
   if (!std::exchange(waits_, true)) wakeup_->raise();
   auto message = recent_time() < check_at_ ? take() : std::optional<Message>();
@@ -277,6 +318,7 @@ Result<void> Consumer::Impl::seek(const Location& to) {
   cursor->second.position = cursor->second.sought =
       static_cast<std::int64_t>(std::min(to.offset, offset_max - 1).value);
   cursor->second.paused_until = {};
+  cursor->second.resume.reset();
   cursor->second.resetting = {};
   wakeup_->raise();
   std::erase_if(fetched_, [&](const Fetched& one) { return one.partition == partition; });
@@ -286,10 +328,15 @@ Result<void> Consumer::Impl::seek(const Location& to) {
 std::vector<Location> Consumer::Impl::positions() const {
   std::vector<Location> all;
   for (const auto& [partition, cursor] : cursors_) {
-    if (!cursor.position) continue;
-    all.push_back({partition.topic,
-                   static_cast<std::uint32_t>(partition.partition),
-                   {static_cast<std::uint64_t>(*cursor.position)}});
+    if (cursor.position) all.push_back(location_of(partition, *cursor.position));
+  }
+  return all;
+}
+
+std::vector<Location> Consumer::Impl::resume_points() const {
+  std::vector<Location> all;
+  for (const auto& [partition, cursor] : cursors_) {
+    if (cursor.resume) all.push_back(location_of(partition, *cursor.resume));
   }
   return all;
 }
@@ -330,6 +377,7 @@ void Consumer::Impl::rewind() {
   fetched_.clear();
   for (auto& [partition, cursor] : cursors_) {
     cursor.position.reset();
+    cursor.resume.reset();
     cursor.resetting = {};
   }
   lookup_ = {};
@@ -361,5 +409,6 @@ Result<void> Consumer::commit() {
   return impl_->commit({});
 }
 std::vector<Location> Consumer::positions() const { return impl_->positions(); }
+std::vector<Location> Consumer::resume_points() const { return impl_->resume_points(); }
 
 }  // namespace varve::inline v0::stream

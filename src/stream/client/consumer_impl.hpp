@@ -27,6 +27,7 @@ struct Consumer::Impl {
   Result<std::optional<Message>> next(Millis timeout);
   Result<void> seek(const Location& to);
   std::vector<Location> positions() const;
+  std::vector<Location> resume_points() const;
 
   // See consumer_async.cpp.
   Result<std::optional<Message>> try_next();
@@ -50,7 +51,11 @@ struct Consumer::Impl {
     Clock::time_point paused_until{};        // after an error
     std::optional<std::int64_t> start{};     // where a rewind goes without a committed offset
     std::optional<std::int64_t> sought{};    // by seek(), until a fetch has succeeded
+    std::optional<std::int64_t> resume{};    // see resume_points()
     std::future<OffsetResult> resetting{};   // the lookup of ConsumerOptions::start
+
+    // The partition has ended before the position, so what it gets there later is another history.
+    bool is_truncated() const { return resume && resume < position; }
 
     bool can_fetch() const {
       return position && !resetting.valid() && paused_until <= Clock::now();
@@ -82,6 +87,7 @@ struct Consumer::Impl {
     return !service_->catalog().topic(cursor.topic_id);
   }
 
+  bool is_new(const TopicPartition& partition, const Cursor& cursor) const;
   Clock::time_point recent_time();
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();
@@ -91,6 +97,8 @@ struct Consumer::Impl {
   void end_long_fetch();
   void accept_results();
   void accept(const FetchPartition& wanted, FetchedPartition result);
+  static std::optional<Error> note_outcome(const FetchPartition& wanted,
+                                           const FetchedPartition& result, Cursor& cursor);
   Result<std::optional<Message>> take();
   Result<std::optional<Message>> fetch_and_take(Millis timeout);
   Result<CommitOffsets> prepare_commit(const TransactionRef& transaction);
@@ -112,6 +120,7 @@ struct Consumer::Impl {
   const std::vector<std::string> topics_;
   const ConsumerOptions options_;
   const std::shared_ptr<Wakeup> wakeup_ = std::make_shared<Wakeup>();
+  std::map<Uuid, std::size_t> first_partition_counts_;  // when the consumer was made
   std::optional<Membership> membership_;
   std::map<TopicPartition, Cursor> cursors_;
   Lookup lookup_;

@@ -26,7 +26,7 @@ std::uint32_t murmur2(Bytes data) noexcept {
 
 }  // namespace
 
-std::uint32_t partition_for_key(Bytes key, std::uint32_t partitions) noexcept {
+std::uint32_t partition_for_key(AnyBytes key, std::uint32_t partitions) noexcept {
   return (murmur2(key) & 0x7FFF'FFFF) % partitions;
 }
 

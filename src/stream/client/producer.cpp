@@ -464,20 +464,20 @@ Producer& Producer::operator=(Producer&& other) noexcept {
 }
 Producer::~Producer() { end_producer(impl_); }
 
-Result<Location> Producer::append(std::string_view topic, const Record& record) {
-  return impl_->append(topic, record);
+Result<Location> Producer::append(std::string_view topic, const AnyRecord& record) {
+  return impl_->append(topic, record.view());
 }
 Result<std::vector<Location>> Producer::append_batch(std::string_view topic,
                                                      std::span<const Record> records) {
   return impl_->append_batch(topic, records);
 }
-Result<void> Producer::append_async(std::string_view topic, const Record& record,
+Result<void> Producer::append_async(std::string_view topic, const AnyRecord& record,
                                     AppendHandler done) {
   const std::shared_ptr<Impl> impl = impl_;  // `done` may destroy this Producer inside the call
-  return impl->async().append(topic, record, std::move(done));
+  return impl->async().append(topic, record.view(), std::move(done));
 }
-Result<void> Producer::send(std::string_view topic, const Record& record) {
-  return impl_->send(topic, record);
+Result<void> Producer::send(std::string_view topic, const AnyRecord& record) {
+  return impl_->send(topic, record.view());
 }
 Result<void> Producer::flush() { return impl_->flush(); }
 

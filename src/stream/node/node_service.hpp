@@ -34,6 +34,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
   TierMetrics tier_metrics() const override;
   std::string store_claim_id() const override;
   Findings own_findings() const override { return node_.context().findings.collect(); }
+  std::string file_system_risk() const override { return node_.context().file_system_risk; }
   FindingBoard* finding_board() override { return &node_.context().findings; }
   FindingHistory* finding_history() override { return &history_; }
   Outcomes* outcomes() override { return node_.context().outcomes.get(); }

@@ -5,6 +5,7 @@
 #include "stream/base/context.hpp"
 #include "stream/partition/partition_space.hpp"
 #include "varve/detail/base/log_file.hpp"
+#include "varve/detail/base/log_handle.hpp"
 #include "varve/detail/base/log_space.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -35,7 +36,7 @@ Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
 
 Result<void> PartitionLog::read(std::int64_t begin, std::int64_t end, const Visitor& visit,
                                 std::int64_t* resume) const {
-  Reader reader = log_->reader(as_offset(begin), {.until = as_offset(end)});
+  Reader reader = detail::reader_ignoring_close(*log_, as_offset(begin), {.until = as_offset(end)});
   for (;;) {
     const auto batch = reader.next_batch(batch_codec_id);
     if (!batch.has_value()) {

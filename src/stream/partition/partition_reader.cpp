@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/missing_offsets.hpp"
 #include "stream/format/records.hpp"
 #include "stream/format/stored_batch.hpp"
 #include "varve/detail/base/error_facts.hpp"
@@ -21,7 +22,7 @@ constexpr std::size_t borrowed_bytes_min = 8u << 10;
 
 Status out_of_range(const PartitionView& view, std::int64_t offset) {
   return {Errc::offset_out_of_range,
-          fmt::format("offset {} is outside [{}, {}]", offset, view.start, view.high_watermark)};
+          common::missing_offsets(offset, view.start, view.high_watermark)};
 }
 
 std::int32_t epoch_of(const PartitionView& view, const BatchView& batch) {

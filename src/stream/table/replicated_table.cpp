@@ -7,6 +7,7 @@
 #include "stream/api/checks.hpp"
 #include "stream/base/removal.hpp"
 #include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/log_handle.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,7 +24,8 @@ Status lost_leadership(const std::string& folder) {
 // Where the last complete copy of the map begins, among the readable records after `from`.
 Offset last_readable_checkpoint(const Log& log, Offset from) {
   Offset last{};
-  for (Reader reader = log.reader(from, {.until = log.high_watermark()});;) {
+  for (Reader reader = detail::reader_ignoring_close(log, from, {.until = log.high_watermark()});
+       ;) {
     const auto record = reader.next();
     if (!record.has_value()) {
       if (record.error() != varve::Errc::corrupt || reader.next_offset() <= from) return last;
@@ -306,7 +308,7 @@ Result<void> ReplicatedTable::read_committed(Progress& progress) {
   }
   progress.end = std::max(next_, log_->high_watermark());
   if (progress.end == next_) return {};
-  Reader reader = log_->reader(next_, {.until = progress.end});
+  Reader reader = detail::reader_ignoring_close(*log_, next_, {.until = progress.end});
   for (const RecordView& record : reader) {
     if (leadership_ && (record.offset >= own_end_ || record.epoch != leading_))
       progress.foreign = true;

@@ -103,7 +103,7 @@ Result<SnapshotReport> Archive::restore(const std::filesystem::path& directory,
     done += current->info.bytes;
     return current->files;
   };
-  VARVE_TRY_ASSIGN(const auto target, open_file_storage(directory, true));
+  VARVE_TRY_ASSIGN(const auto target, open_restore_target(directory));
   VARVE_TRY_ASSIGN(const SnapshotReport report, join_snapshots(source, *target, from));
   // The log is complete without them: its first writer lists the key of the last record.
   (void)detail::store_key_markers(*target, key_names());

@@ -27,6 +27,13 @@ struct ArchiveReader::Impl {
     segment.reset();
   }
 
+  // In a forked child, the threads that download are missing, and their locks may be held.
+  Result<void> check_here() const {
+    if (state.process == detail::process_generation()) return {};
+    return Error(Errc::closed,
+                 "the Archive belongs to the parent process; open it again after fork()");
+  }
+
   bool is_local(Offset offset) const { return local != nullptr && offset >= local->start_offset(); }
 
   // Returns false if there is nothing to read.
@@ -82,6 +89,7 @@ Offset ArchiveReader::next_offset() const noexcept { return impl_->next_offset()
 
 Result<std::optional<RecordView>> ArchiveReader::next() & {
   Impl& self = *impl_;
+  VARVE_TRY(self.check_here());
   for (;;) {
     if (!self.reader) {
       VARVE_TRY_ASSIGN(const bool more, self.open());
@@ -107,10 +115,12 @@ Result<std::optional<RecordView>> ArchiveReader::next() & {
 
 Result<bool> ArchiveReader::wait(std::chrono::milliseconds timeout) {
   Impl& self = *impl_;
+  VARVE_TRY(self.check_here());
   const Offset offset = self.next_offset();
   if (self.options.until && offset >= *self.options.until) return false;
   if (self.local == nullptr) return offset < self.archive.offsets().end;
   if (!self.is_local(offset)) return true;
+  if (self.reader && !self.segment) return self.reader->wait(timeout);  // it knows of truncations
   return self.local->reader(offset, self.options).wait(timeout);
 }
 

@@ -1,16 +1,21 @@
 // What an Archive shares with its copies and its readers.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
 
 #include "tier/archive/catalog.hpp"
 #include "tier/archive/downloads.hpp"
+#include "varve/detail/base/process.hpp"
 
 namespace varve::inline v0::tier {
 
 struct ArchiveState {
+  ArchiveState() { detail::watch_forks(); }
+
+  const std::uint32_t process = detail::process_generation();
   std::shared_ptr<ObjectStore> store;
   ArchiveOptions options;  // `prefix` is empty or ends with a slash
 

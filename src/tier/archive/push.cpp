@@ -158,7 +158,7 @@ class Pusher {
   // The log's segments may differ from the archive's, as in replicas and compacted logs.
   Result<void> compare_records(OffsetRange offsets) const {
     VARVE_TRY_ASSIGN(const auto loaded, archive_.load(offsets.begin));
-    Reader ours = log_.reader(offsets.begin, {.until = offsets.end});
+    Reader ours = log_.reader(offsets.begin, {offsets.end, Visible::committed});
     Reader theirs = loaded->log.reader(offsets.begin);
     for (const RecordView& record : ours) {
       if (theirs.next_offset() != record.offset) theirs.seek(record.offset);

@@ -42,6 +42,9 @@ TEST_CASE("clients: a seek beyond the end is reported, and the position stays",
 
   at.ask(DeleteRecords{TopicPartition{"t", 0}, 2}).status.result().value();
   consumer.seek({"t", 0, {0}}).value();
+  CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
+  REQUIRE(consumer.resume_points() == std::vector<Location>{{"t", 0, {2}}});
+  consumer.seek(consumer.resume_points().front()).value();
   CHECK(next_offset() == Offset{2});
 }
 

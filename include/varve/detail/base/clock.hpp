@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "varve/environment.hpp"
 #include "varve/export.hpp"
@@ -26,5 +27,11 @@ struct ClockReading {
   std::int64_t wall_ms() const noexcept { return boot_ms + uptime_ms; }
 };
 VARVE_EXPORT ClockReading read_system_clock() noexcept;
+
+// The kernel's name for this boot; empty if it is unknown.
+VARVE_EXPORT std::string read_boot_id();
+
+// Without that name, each process counts as a boot of its own.
+VARVE_EXPORT Boot system_boot();
 
 }  // namespace varve::inline v0::detail

@@ -37,7 +37,7 @@ class CheckpointOutput final : public CheckpointWriter {
   // Says that the file exists and holds disk space. It is overwritten, and shortened at the end.
   void overwrite_file() noexcept { created_ = overwrites_ = true; }
 
-  Result<void> write(Bytes data) override {
+  Result<void> write(AnyBytes data) override {
     return unless_failed([&]() -> Result<void> {
       while (!data.empty()) {
         // A full block waits for more data, because it may be the last.

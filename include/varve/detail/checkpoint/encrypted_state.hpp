@@ -42,7 +42,7 @@ class EncryptingWriter final : public CheckpointWriter {
     text_.reserve(encrypted_chunk_text_bytes);
   }
 
-  Result<void> write(Bytes data) override {
+  Result<void> write(AnyBytes data) override {
     while (status_ && !data.empty()) {
       // A full chunk waits for more data, because it may be the last.
       if (text_.size() == encrypted_chunk_text_bytes) flush(false);

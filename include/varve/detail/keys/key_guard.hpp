@@ -22,9 +22,11 @@ class KeyGuard {
   // which the cipher has none.
   using Trial = std::function<Result<void>(bool unrelated)>;
 
-  KeyGuard(std::shared_ptr<const Cipher> configured, std::shared_ptr<StorageBackend> storage,
-           KeyNames listed, Trial trial)
+  // `encrypts` takes the place of the configured cipher's encrypts_new_data().
+  KeyGuard(std::shared_ptr<const Cipher> configured, bool encrypts,
+           std::shared_ptr<StorageBackend> storage, KeyNames listed, Trial trial)
       : configured_(std::move(configured)),
+        encrypts_(encrypts),
         storage_(std::move(storage)),
         trial_(std::move(trial)),
         listed_(std::move(listed)) {}
@@ -92,7 +94,7 @@ class KeyGuard {
     [[gnu::cold]] std::size_t overhead_bytes() const noexcept override {
       return inner_.overhead_bytes();
     }
-    bool encrypts_new_data() const noexcept override { return inner_.encrypts_new_data(); }
+    bool encrypts_new_data() const noexcept override { return guard_.encrypts_; }
     KeyNames held_key_names() const override { return inner_.held_key_names(); }
     std::optional<CipherKeyName> key_name_of(Bytes message) const noexcept override {
       return inner_.key_name_of(message);
@@ -122,6 +124,7 @@ class KeyGuard {
   };
 
   const std::shared_ptr<const Cipher> configured_;
+  const bool encrypts_;
   const std::shared_ptr<StorageBackend> storage_;
   const Trial trial_;
   const Guarded storing_{*this, true};

@@ -10,10 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/clock_steps.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_format.hpp"
+#include "varve/detail/manifest/clock_format.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -115,6 +117,7 @@ struct ManifestFacts {
   std::vector<DroppedSegment> dropped{};
   std::optional<CheckpointMeta> checkpoint{};
   JournalMark journal{};
+  ClockSteps clock{};
 
   // The log was durable at least up to this offset, wherever its segments end.
   std::uint64_t least_end_offset() const noexcept {
@@ -186,7 +189,8 @@ std::vector<std::byte> encode_manifest(const Manifest& manifest);
 Result<Manifest> decode_manifest(Bytes file);
 
 // Layout (docs/internals/format.md): a head, then epochs, segments, dropped segments and what
-// compacted ones replaced, then the check. Each version has added fields to the end of the head.
+// compacted ones replaced, the clock, then the check. Each version has added fields to the end of
+// the head.
 inline constexpr std::uint32_t manifest_version = 7;
 inline constexpr std::uint32_t manifest_prefix_version = 2;
 inline constexpr std::uint32_t manifest_checkpoint_version = 3;
@@ -212,6 +216,7 @@ inline constexpr std::uint32_t flag_checkpoint = 32;  // from version 4 on
 inline constexpr std::uint32_t flag_copy = 64;
 inline constexpr std::uint32_t flag_values = 128;
 inline constexpr std::uint32_t flag_pins = 256;
+inline constexpr std::uint32_t flag_clock = 512;
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -260,7 +265,7 @@ inline std::uint32_t flags_of(const ManifestFacts& facts) noexcept {
          (facts.replicated ? flag_replicated : 0u) | (facts.truncating ? flag_truncating : 0u) |
          (facts.encrypted ? flag_encrypted : 0u) | (facts.checkpoint ? flag_checkpoint : 0u) |
          (facts.is_copy ? flag_copy : 0u) | (facts.has_values ? flag_values : 0u) |
-         (facts.has_pins ? flag_pins : 0u);
+         (facts.has_pins ? flag_pins : 0u) | (facts.clock.boot != 0 ? flag_clock : 0u);
 }
 
 // The size of the head without the journal's path, which ends it. 0: no manifest has that version.
@@ -365,7 +370,8 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
-                           compacted * manifest_replaced_bytes + manifest_check_bytes;
+                           compacted * manifest_replaced_bytes + clock_bytes(manifest.clock) +
+                           manifest_check_bytes;
   std::vector<std::byte> file(size);
   std::byte* at = file.data();
   store_le(at, manifest_magic);
@@ -420,6 +426,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
     store_le(at + 24, segment.replaced->last_end);
     at += manifest_replaced_bytes;
   }
+  at = put_clock(at, manifest.clock);
   store_le(at, checksum({file.data(), size - manifest_check_bytes}));
   return file;
 }
@@ -522,6 +529,11 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     segment->replaced = Replaced{load_le<std::uint64_t>(at + 8), load_le<std::uint64_t>(at + 16),
                                  load_le<std::uint64_t>(at + 24)};
     ++segment;
+  }
+  if (version == manifest_version && (load_le<std::uint32_t>(file.data() + 56) & flag_clock) != 0) {
+    auto clock = get_clock({at, file.data() + file.size() - manifest_check_bytes});
+    if (!clock) return bad_manifest("the steps of the clock are invalid");
+    manifest.clock = *std::move(clock);
   }
   manifest.compared_offset = compared_offset(manifest, load_le<std::uint16_t>(file.data() + 58));
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);

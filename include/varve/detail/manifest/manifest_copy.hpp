@@ -24,10 +24,10 @@ inline constexpr std::uint64_t manifest_page_bytes = 4096;
 
 // The size of a copy for a log with that many segments, and some more segments and epochs.
 inline std::uint64_t manifest_room(const ManifestFacts& facts, std::size_t segments) noexcept {
-  return whole_pages(2048 + facts.journal.path.size() +
-                     (manifest_segment_bytes + manifest_replaced_bytes) * segments +
-                     manifest_epoch_bytes * facts.epochs.size() +
-                     manifest_dropped_bytes * facts.dropped.size());
+  return whole_pages(
+      2048 + facts.journal.path.size() + clock_entry_bytes * facts.clock.steps.size() +
+      (manifest_segment_bytes + manifest_replaced_bytes) * segments +
+      manifest_epoch_bytes * facts.epochs.size() + manifest_dropped_bytes * facts.dropped.size());
 }
 
 // Of at least the first 40 bytes of a manifest.

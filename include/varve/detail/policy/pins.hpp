@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <list>
 #include <mutex>
@@ -13,41 +14,51 @@ namespace varve::inline v0::detail {
 
 class Pins {
  public:
-  using Place = std::list<std::uint64_t>::iterator;
+  struct Entry {
+    Entry(std::uint64_t from, bool yields) noexcept : offset(from), yields_to_checkpoint(yields) {}
+
+    std::atomic<std::uint64_t> offset;
+    bool yields_to_checkpoint;  // its owner restores a checkpoint that replaces its records
+  };
+  using Place = std::list<Entry>::iterator;
 
   // See StructureLocks::await_deletion().
-  Place add(std::uint64_t offset) {
+  Place add(std::uint64_t offset, bool yields_to_checkpoint) {
     const std::lock_guard lock(mutex_);
-    return pins_.insert(pins_.end(), offset);
+    return pins_.emplace(pins_.end(), offset, yields_to_checkpoint);
   }
   void remove(Place place) noexcept {
     const std::lock_guard lock(mutex_);
     pins_.erase(place);
   }
-  void move(Place place, std::uint64_t offset) noexcept {
-    const std::lock_guard lock(mutex_);
-    *place = std::max(*place, offset);
-  }
-  std::uint64_t offset(Place place) const noexcept {
-    const std::lock_guard lock(mutex_);
-    return *place;
+
+  // One thread at a time for each place. A subscription calls it for every record, so it takes no
+  // lock.
+  static void move(Place place, std::uint64_t offset) noexcept {
+    if (offset > place->offset.load(std::memory_order_relaxed))
+      place->offset.store(offset, std::memory_order_release);
   }
 
   // Moves the pins above `end` to `end`.
   void lower_to(std::uint64_t end) noexcept {
     const std::lock_guard lock(mutex_);
-    for (std::uint64_t& offset : pins_) offset = std::min(offset, end);
+    for (Entry& pin : pins_)
+      if (pin.offset.load() > end) pin.offset.store(end);
   }
 
-  std::optional<Hold> lowest() const noexcept {
+  std::optional<Hold> lowest(Deletion deletion) const noexcept {
     const std::lock_guard lock(mutex_);
-    if (pins_.empty()) return std::nullopt;
-    return Hold{HoldKind::pin, *std::min_element(pins_.begin(), pins_.end())};
+    std::optional<std::uint64_t> offset;
+    for (const Entry& pin : pins_)
+      if (deletion != Deletion::checkpoint || !pin.yields_to_checkpoint)
+        offset = std::min(pin.offset.load(), offset.value_or(~std::uint64_t{0}));
+    if (!offset) return std::nullopt;
+    return Hold{HoldKind::pin, *offset};
   }
 
  private:
   mutable std::mutex mutex_;  // of the list; never held for long
-  std::list<std::uint64_t> pins_;
+  std::list<Entry> pins_;
 };
 
 }  // namespace varve::inline v0::detail

@@ -9,6 +9,7 @@
 #include <optional>
 #include <span>
 
+#include "varve/detail/base/clock_steps.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/options.hpp"
 
@@ -23,6 +24,9 @@ struct RetentionInput {
   // When the last record of sealed[i] was appended; nullopt if it cannot be said. Asked for as few
   // as possible.
   std::function<std::optional<std::int64_t>(std::size_t i)> last_append_ms{};
+
+  ClockSteps clock{};
+  std::int64_t date_ms = now_ms;  // by the clock, which `now_ms` may lag behind
 };
 
 struct Expiry {
@@ -68,7 +72,9 @@ inline Expiry expire(const Retention& retention, const RetentionInput& input) {
                             ? std::optional(meta.newest_ms)
                             : input.last_append_ms(expiry.segments);
       if (!last) break;
-      const std::chrono::milliseconds age = age_at(input.now_ms, *last);
+      const OffsetRange records{{meta.base_offset}, {meta.end_offset}};
+      const std::chrono::milliseconds age =
+          age_at(input.now_ms, input.clock.correct(*last, records, input.date_ms));
       if (age < retention.age) {
         expiry.next_in = retention.age - age;
         break;

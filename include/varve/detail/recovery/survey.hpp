@@ -82,8 +82,9 @@ class Surveyor {
       VARVE_TRY_ASSIGN(const std::optional<std::uint64_t> size, size_of(meta));
       if (size && *size >= meta.end_position) continue;
       std::string what = size ? too_short(*size, meta.end_position) : "the segment is missing";
-      if (writing_) return damage_error(meta.name(), what);
+      if (writing_ && size) return damage_error(meta.name(), what);
       lose(meta, std::move(what));
+      if (writing_) return to_error(found_.lost.back());
       const bool known = meta.sealed || found_.manifest.clean;  // where it should end
       if (known && size && *size > segment_header_bytes) {
         meta.end_position = static_cast<std::uint32_t>(*size);

@@ -28,7 +28,7 @@ inline Result<JournalRecord> parse_journal_record(const RecordView& stored) {
 // whatever is readable.
 inline Result<void> scan_leases(const Log& journal, LeaseTable& leases) {
   const Offset start = journal.start_offset();
-  Reader reader = journal.reader(start, {.until = journal.end_offset()});
+  Reader reader = journal.reader(start, {journal.end_offset(), Visible::committed});
   Result<void> intact;
   for (;;) {
     const Offset before = reader.next_offset();
@@ -49,7 +49,7 @@ inline Result<void> scan_leases(const Log& journal, LeaseTable& leases) {
 inline Result<void> read_frames(const Log& journal, std::span<const RecordPlace> places,
                                 const FramesVisitor& visit) {
   if (places.empty()) return {};
-  Reader reader = journal.reader({places.front().offset});
+  Reader reader = journal.reader({places.front().offset}, {.visible = Visible::committed});
   for (const RecordPlace& place : places) {
     if (reader.next_offset().value != place.offset) reader.seek({place.offset});
     VARVE_TRY_ASSIGN(const auto stored, reader.next());

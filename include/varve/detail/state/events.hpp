@@ -94,6 +94,9 @@ inline constexpr auto clock_skew =
 inline constexpr auto clock_jumped =
     event("clock_jumped", LogLevel::warn,
           "the system's clock was set; expiry ignores a jump forward for an hour", "by_seconds");
+inline constexpr auto unsafe_file_system = event(
+    "unsafe_file_system", LogLevel::warn,
+    "the guarantees do not hold on this file system; use XFS, or ext4 with a journal", "what");
 inline constexpr auto sigbus_handler_replaced =
     event("sigbus_handler_replaced", LogLevel::warn,
           "a failing disk can now end the process; call restore_sigbus_handler", "by");

@@ -5,8 +5,10 @@
 #include <chrono>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/clock_steps.hpp"
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/jump_guard.hpp"
 #include "varve/detail/policy/retention.hpp"
@@ -39,6 +41,17 @@ class LogClock {
     const std::lock_guard lock(mutex_);
     const ClockReading now = read_system_clock();
     return {now.wall_ms(), guard_.observe(now)};
+  }
+
+  std::optional<Boot> boot() const {
+    return environment_ != nullptr ? environment_->boot() : system_boot();
+  }
+
+  // See ClockSteps::observe.
+  bool update(ClockSteps& steps, OffsetRange records) const {
+    // In this order, a step is never dated before it happened.
+    const std::optional<Boot> current = boot();
+    return steps.observe(current, current ? now_ms(environment_, Precision::exact) : 0, records);
   }
 
   std::chrono::milliseconds take_jump() {

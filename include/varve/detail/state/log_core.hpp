@@ -15,6 +15,7 @@
 #include "varve/detail/base/failure.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
@@ -62,6 +63,10 @@ class Refresher {
   virtual Epoch epoch() const = 0;
 };
 
+inline Error inherited_error() {
+  return {Errc::closed, "the Log belongs to the parent process; open it again after fork()"};
+}
+
 struct LogCore {
   LogCore(std::shared_ptr<StorageBackend> backend, LogId id, Options opened_with)
       : storage(backend),
@@ -98,6 +103,7 @@ struct LogCore {
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
+  std::atomic<bool> outlived{false};  // the Log was destroyed
   // A closed writer has made its last commit. The files may belong to another one by now.
   std::atomic<bool> retired{false};
   std::atomic<std::uint64_t> cleaned{0};  // compaction has looked at the records below it
@@ -126,6 +132,12 @@ struct LogCore {
   std::shared_ptr<ReplicaPositions> replica_positions{};
   // A pin held back retention the last time that segments were due.
   std::atomic<bool> retention_held{false};
+
+  const std::uint32_t process = process_generation();
+
+  // Whether this process opened the log. In a forked child, any lock may be held for ever.
+  bool here() const noexcept { return process == process_generation(); }
+  Result<void> check_here() const { return here() ? Result<void>() : inherited_error(); }
 
   // An epoch whose suffix truncations are all in `truncations`.
   Epoch known_epoch() const {

@@ -62,9 +62,10 @@ class SegmentCache {
   // How many segments were mapped so far.
   std::uint64_t opened() const noexcept { return opened_.load(std::memory_order_relaxed); }
 
-  // A reader has reached the segment's end. Drops it if the cache exceeds its bytes, unless it is
-  // also read at random. Dropping the newest keeps a scan from evicting what others use.
-  void finish_scan(const SegmentMeta& meta);
+  // A reader has read through the segment and released it, and has so scanned `scanned_bytes`.
+  // Drops it if those or the cache exceed the bytes, unless it is also read at random. Dropping the
+  // last one keeps a scan from evicting what others use, here and in the system's page cache.
+  void finish_scan(const SegmentMeta& meta, std::uint64_t scanned_bytes);
 
   // Drop segments that are no longer listed.
   void forget_below(std::uint64_t base_offset);
@@ -178,12 +179,24 @@ inline Result<Segment> SegmentCache::open(const SegmentMeta& meta,
   return segment;
 }
 
-inline void SegmentCache::finish_scan(const SegmentMeta& meta) {
-  const std::lock_guard lock(mutex_);
-  if (!has_excess()) return;
-  const auto found = entries_.find(meta.id);
-  if (found != entries_.end() && !found->second.random) drop(found);
-  update_count();
+inline void SegmentCache::finish_scan(const SegmentMeta& meta, std::uint64_t scanned_bytes) {
+  const bool is_long = options_.page_cache_bytes && scanned_bytes > *options_.page_cache_bytes;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!is_long && !has_excess()) return;
+    if (const auto found = entries_.find(meta.id); found != entries_.end()) {
+      if (found->second.random) return;
+      drop(found);
+      update_count();
+    }
+  }
+  if (!is_long) return;
+  // The newest bytes stay for the readers that follow the writer.
+  const auto list = current_.list();
+  if (list->sealed.empty() ||
+      meta.next_position() + *options_.page_cache_bytes > list->sealed.back().next_position())
+    return;
+  if (const auto file = storage_->open(meta.name(), OpenMode::read)) (*file)->drop_cache();
 }
 
 inline void SegmentCache::forget_below(std::uint64_t base_offset) {

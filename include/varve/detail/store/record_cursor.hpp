@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/store/codec.hpp"
 #include "varve/record.hpp"
 
@@ -19,6 +20,7 @@ struct RecordCursor {
   // The log's count of suffix truncations, and its value when `stop` was set.
   const std::atomic<std::uint64_t>* truncations = nullptr;
   std::uint64_t truncations_seen = 0;
+  std::uint32_t process = process_generation();  // take() works in no other
 
   bool truncated() const noexcept {
     return truncations->load(std::memory_order_relaxed) != truncations_seen;
@@ -28,7 +30,7 @@ struct RecordCursor {
   // offset, key and value, as nearly all do. False, and nothing done, for all others. Inline, for a
   // call would take as long as the rest.
   bool take() noexcept {
-    if (next >= stop || truncated()) return false;
+    if (next >= stop || truncated() || process != process_generation()) return false;
     // A frame ahead, as much as a small record is: fetched while records are looked at, not all at
     // once to be hashed.
     __builtin_prefetch(rest.data() + ahead_bytes);

@@ -200,6 +200,8 @@ class VersionSet {
     const auto next = new_shared<LogVersion>(apply_edit(*base, edit));
     Manifest manifest = next->manifest();
     manifest.truncating = edit.cuts_files;
+    const std::uint64_t end = edit.moves_end ? edit.end->next_offset : core.marks.end.load();
+    core.clock.update(manifest.clock, {{manifest.start_offset}, {end}});
     const auto facts = new_shared<ManifestFacts>();
     Changes changes{
         {}, edit.removed, base->facts->start_offset, manifest.start_offset, core.marks.end.load()};

@@ -1,4 +1,4 @@
-// A Record borrows its value.
+// A Record borrows its value, so it does not take that of a temporary.
 #include "varve/log.hpp"
 
 varve::Result<varve::Offset> store(varve::Log& log, std::size_t number) {
@@ -6,8 +6,6 @@ varve::Result<varve::Offset> store(varve::Log& log, std::size_t number) {
   const varve::Record record{.value = varve::bytes(std::to_string(number))};
   return log.append(record);
 #else
-  const std::string value = std::to_string(number);
-  const varve::Record record{.value = varve::bytes(value)};
-  return log.append(record);
+  return log.append({.value = varve::bytes(std::to_string(number))});
 #endif
 }

@@ -8,17 +8,17 @@
 
 namespace varve::inline v0::detail {
 
-// Rounds up. A time beyond the range becomes the nearest Timestamp, and NaN the greatest.
+// Rounds down. A time beyond the range becomes the nearest Timestamp, and NaN the greatest.
 template <class Duration>
-Timestamp ceil_timestamp(std::chrono::sys_time<Duration> time) {
+Timestamp floor_timestamp(std::chrono::sys_time<Duration> time) {
   if constexpr (std::chrono::treat_as_floating_point_v<typename Duration::rep> ||
                 std::ratio_greater_v<typename Duration::period, std::milli>) {
     const std::chrono::duration<long double, std::milli> ms = time.time_since_epoch();
     if (!(ms < Timestamp::max().time_since_epoch())) return Timestamp::max();
     if (ms <= Timestamp::min().time_since_epoch()) return Timestamp::min();
-    return Timestamp(std::chrono::ceil<std::chrono::milliseconds>(ms));
+    return Timestamp(std::chrono::floor<std::chrono::milliseconds>(ms));
   } else {
-    return std::chrono::ceil<std::chrono::milliseconds>(time);
+    return std::chrono::floor<std::chrono::milliseconds>(time);
   }
 }
 
