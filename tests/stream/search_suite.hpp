@@ -99,6 +99,15 @@ inline void check_search_model(ServiceCalls& rig) {
     CHECK(found.gaps.empty());
     if (round % 6 == 0) CHECK(found.records == stored.size());
 
+    query.oldest_first = true;
+    Searched merged = search_to_end(
+        rig, {.query = query, .matches_max = 1 + round, .time_max = round / 2 % 2 * patience});
+    std::ranges::stable_sort(merged.places, {}, [](const auto& place) { return place.first; });
+    CHECK(merged.places == found.places);
+    CHECK(merged.gaps.empty());
+    if (round % 6 == 0) CHECK(merged.records == stored.size());
+
+    query.oldest_first = false;
     query.newest_first = true;
     Searched back = search_to_end(
         rig, {.query = query, .matches_max = 1 + below(20), .time_max = below(2) * patience});
@@ -150,6 +159,18 @@ inline void check_search_from_newest(ServiceCalls& rig) {
     if (values.at(time).find('7') != std::string::npos) expected.push_back(values[time]);
   CHECK(search_to_end(rig, {query}).values == expected);
   CHECK(search_to_end(rig, {.query = query, .scan_bytes_max = 1}).values == expected);
+
+  query.oldest_first = true;
+  CHECK(search_once(rig, {query}).status.code == Errc::invalid_request);
+  query.newest_first = false;
+  std::ranges::reverse(expected);
+  CHECK(search_to_end(rig, {query}).values == expected);
+  CHECK(search_to_end(rig, {.query = query, .scan_bytes_max = 1}).values == expected);
+  query = {.topic = "n", .oldest_first = true};
+  CHECK(search_once(rig, {query, newest.cursor.value_or("")}).status.code == Errc::invalid_request);
+  const Searched oldest = search_to_end(rig, {query, "", 7});
+  CHECK(oldest.values == values);
+  CHECK(oldest.records == values.size());
 }
 
 inline void check_search_of_escaped_text(ServiceCalls& rig) {
@@ -190,6 +211,10 @@ inline void check_search_transactions(ServiceCalls& rig) {
         search_to_end(rig, {{.topic = "t", .newest_first = true}, "", matches_max});
     CHECK(back.values == Strings{"committed", "plain"});
     CHECK(back.gaps == found.gaps);
+    const Searched merged =
+        search_to_end(rig, {{.topic = "t", .oldest_first = true}, "", matches_max});
+    CHECK(merged.values == found.values);
+    CHECK(merged.gaps == found.gaps);
   }
   CHECK(search_to_end(rig, {{.topic = "t", .isolation = Isolation::read_uncommitted}}).values ==
         Strings{"aborted", "plain", "aborted too", "committed", "open", "behind"});
@@ -203,11 +228,16 @@ inline void check_search_of_changing_topic(ServiceCalls& rig) {
   request.matches_max = 100;
   SearchRequest backward{{.topic = "c", .newest_first = true}, "", 1};
   backward.cursor = search_once(rig, backward).cursor.value_or("");
+  SearchRequest merged{{.topic = "c", .oldest_first = true}, "", 1};
+  merged.cursor = search_once(rig, merged).cursor.value_or("");
   REQUIRE(rig.produce(batch_of({"later"}), {"c", 0}).status.ok());
   REQUIRE(rig.ask(DeleteRecords{{"c", 0}, 3}).status.ok());
   const Searched rest = search_to_end(rig, request);
   CHECK(rest.values == Strings{"d"});
   CHECK(rest.gaps == std::vector<SearchGap>{{0, 1, 3, SearchGap::deleted}});
+  const Searched newer = search_to_end(rig, merged);
+  CHECK(newer.values == rest.values);
+  CHECK(newer.gaps == rest.gaps);
   const Searched older = search_to_end(rig, backward);
   CHECK(older.values.empty());
   CHECK(older.gaps == std::vector<SearchGap>{{0, 0, 3, SearchGap::deleted}});
@@ -218,6 +248,7 @@ inline void check_search_of_changing_topic(ServiceCalls& rig) {
   REQUIRE(rig.produce(batch_of({"a", "b", "c", "d"}), {"c", 0}).status.ok());
   CHECK(search_once(rig, request).status.code == Errc::unknown_topic_or_partition);
   CHECK(search_once(rig, backward).status.code == Errc::unknown_topic_or_partition);
+  CHECK(search_once(rig, merged).status.code == Errc::unknown_topic_or_partition);
 }
 
 }  // namespace varve::stream::suite

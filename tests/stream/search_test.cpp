@@ -12,7 +12,7 @@ TEST_CASE("search: it finds what a plain filter finds, whatever its limits", "[s
   suite::check_search_model(rig);
 }
 
-TEST_CASE("search: it can begin with the newest records of all partitions", "[stream]") {
+TEST_CASE("search: it can begin with the newest or oldest records of all partitions", "[stream]") {
   Rig rig;
   suite::check_search_from_newest(rig);
 }
@@ -38,21 +38,21 @@ TEST_CASE("search: the finder reads each of JSON's escapes", "[stream]") {
 
 TEST_CASE("search: a backward cursor keeps its format, and any change is detected", "[stream]") {
   const SearchQuery query{.topic = "t", .text = "x", .newest_first = true};
-  const BackwardCursor cursor{{9}, 5, {{1, 2, 3, 4}}};
+  const MergedCursor cursor{{9}, 5, {{1, 2, 3, 4}}};
   const std::string golden =
       "0109000000000000000000000000000000000000000000000500000001"
       "00000001000000000000000200000000000000030000000000000004b35a8e02";
-  CHECK(encode_backward_cursor(cursor, query) == golden);
-  CHECK(decode_backward_cursor(golden, query) == cursor);
+  CHECK(encode_merged_cursor(cursor, query) == golden);
+  CHECK(decode_merged_cursor(golden, query) == cursor);
   for (std::size_t at = 0; at < golden.size(); ++at) {
     std::string changed = golden;
     ++changed[at];
-    CHECK(!decode_backward_cursor(changed, query));
-    CHECK(!decode_backward_cursor(golden.substr(0, at), query));
+    CHECK(!decode_merged_cursor(changed, query));
+    CHECK(!decode_merged_cursor(golden.substr(0, at), query));
   }
-  CHECK(!decode_backward_cursor(encode_backward_cursor({{9}, 5, {{1, 3, 2}}}, query), query));
-  const BackwardCursor widest{{9}, 5, {search_merged_partitions_max, cursor.positions[0]}};
-  CHECK(encode_backward_cursor(widest, query).size() <= INT16_MAX);
+  CHECK(!decode_merged_cursor(encode_merged_cursor({{9}, 5, {{1, 3, 2}}}, query), query));
+  const MergedCursor widest{{9}, 5, {search_merged_partitions_max, cursor.positions[0]}};
+  CHECK(encode_merged_cursor(widest, query).size() <= INT16_MAX);
 }
 
 TEST_CASE("search: aborted records are hidden, and an open transaction is reported", "[stream]") {

@@ -52,7 +52,7 @@ ParsedSearch parse_search(std::string_view body, const stream::TopicMetadata& to
   const InputJson input = parse_input(body.empty() ? "{}" : body);
   const Fields fields(input);
   fields.allow_only({"text", "in", "ignore_case", "partitions", "from", "until", "isolation", "max",
-                     "cursor", "newest_first", "truncate"});
+                     "cursor", "newest_first", "oldest_first", "truncate"});
   stream::SearchQuery query{topic.name, search_text(fields)};
   if (const InputJson* const parts = search_list(fields, "in")) {
     query.in_key = query.in_value = query.in_headers = false;
@@ -66,6 +66,7 @@ ParsedSearch parse_search(std::string_view body, const stream::TopicMetadata& to
   }
   query.ignore_case = search_flag(fields, "ignore_case");
   query.newest_first = search_flag(fields, "newest_first");
+  query.oldest_first = search_flag(fields, "oldest_first");
   const InputJson* const wanted = fields.find("text");
   query.unescape = wanted == nullptr || !wanted->is_object();  // base64 asks for these very bytes
   if (const InputJson* const partitions = search_list(fields, "partitions")) {

@@ -4,18 +4,13 @@
 #include <deque>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "stream/search/scan_steps.hpp"
 #include "stream/search/topic_scan.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::size_t first_window_bytes = 16 << 10;
 constexpr std::int64_t window_growth = 16;
-// Of all partitions, as a multiple of what a reply may have.
-constexpr std::size_t waiting_replies_max = 16;
 
 // The batches of a fetch that begin before `end`.
 struct WindowShape {
@@ -39,7 +34,7 @@ WindowShape measure_window(Bytes batches, std::int64_t end) {
 }
 
 // A partition that has offsets left.
-struct BackwardLane : BackwardCursor::Position {
+struct BackwardLane : MergedCursor::Position {
   struct Waiting {
     SearchMatch match{};
     std::uint64_t records_before = 0;  // in its window
@@ -66,7 +61,7 @@ struct BackwardLane : BackwardCursor::Position {
   }
 
   std::int64_t stride = 1;  // the offsets of the next window
-  std::size_t fetch_bytes = first_window_bytes;
+  std::size_t fetch_bytes = search_first_fetch_bytes;
   // Of the last window: the matches that wait for their turn, ascending, and the position after them.
   std::deque<Waiting> waiting{};
   std::uint64_t uncounted_records = 0;
@@ -80,34 +75,10 @@ class BackwardScan final : public ScanSteps {
 
  private:
   void begin() override {
-    if (request_.cursor.empty()) {
-      DescribePartitions all;
-      for (const std::int32_t one : partitions_) all.partitions.push_back({query_.topic, one});
-      return service_.send(std::move(all), then(&BackwardScan::on_described));
-    }
-    const auto decoded = decode_backward_cursor(request_.cursor, query_);
-    if (!decoded) return refuse_cursor();
-    topic_id_ = decoded->topic;
-    offsets_ = decoded->offsets;
-    for (const BackwardCursor::Position& one : decoded->positions) lanes_.push_back({one});
-    proceed();
-  }
-
-  void on_described(const std::vector<PartitionDescription>& described) {
-    for (const PartitionDescription& one : described) {
-      if (!one.status.ok()) return fail(one.id.partition, one.status);
-      const SearchCursor covered = cover(one);
-      if (covered.begin == covered.end) continue;
-      lanes_.push_back({{covered.partition, covered.begin, covered.end}});
-      offsets_ += covered.end - covered.begin;
-    }
-    if (lanes_.size() > search_merged_partitions_max) {
-      return refuse({Errc::invalid_request,
-                     fmt::format("a search from the newest records covers at most {} partitions "
-                                 "with records; choose partitions, or begin with the oldest",
-                                 search_merged_partitions_max)});
-    }
-    proceed();
+    open_merge([this](const Positions& positions) {
+      for (const MergedCursor::Position& one : positions) lanes_.push_back({one});
+      proceed();
+    });
   }
 
   // Always continues in the partition that has got least far back in time.
@@ -122,9 +93,7 @@ class BackwardScan final : public ScanSteps {
       if (lane_->waiting.empty()) break;
       deliver();
     }
-    if (advanced_ &&
-        (scanner_.is_spent() || waiting_bytes_ / waiting_replies_max > request_.match_bytes_max))
-      return pause();
+    if (is_merge_spent(waiting_bytes_)) return pause();
     if (!has_time_range()) return fetch_window();
     find_time_range(lane_->partition, lane_->window_begin(), then(&BackwardScan::on_part_found));
   }
@@ -274,21 +243,10 @@ class BackwardScan final : public ScanSteps {
     adjacent->end = std::max(adjacent->end, until);
   }
 
-  void pause() override {
-    BackwardCursor cursor{topic_id_, offsets_};
-    double left = 0;
-    for (const BackwardCursor::Position& one : lanes_) {
-      if (one.next > one.begin) cursor.positions.push_back(one);
-      left += static_cast<double>(one.next - one.begin);
-    }
-    reply_.progress = 1 - left / std::max({static_cast<double>(offsets_), left, 1.0});
-    reply_.cursor = encode_backward_cursor(cursor, query_);
-    respond();
-  }
+  void pause() override { pause_merge(Positions(lanes_.begin(), lanes_.end())); }
 
   std::vector<BackwardLane> lanes_;
   std::vector<BackwardLane>::iterator lane_;  // the one that is being read
-  std::int64_t offsets_ = 0;
   std::size_t waiting_bytes_ = 0;
   bool refetched_ = false;
 };

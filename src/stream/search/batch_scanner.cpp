@@ -58,6 +58,7 @@ Result<void> BatchScanner::scan(FetchedPartition fetched, SearchCursor& cursor,
   const auto stop_at =
       std::max(deadline_, std::chrono::steady_clock::now() + request_.time_max / 2);
   tuned_ = false;
+  time_passed_.reset();
   for (Bytes rest = fetched.batches; !rest.empty() && cursor.next < cursor.end && !is_full();) {
     const auto header = parse_batch_header(rest);
     if (!header) return unsearchable_batch();
@@ -117,6 +118,7 @@ Result<void> BatchScanner::scan_batch(Bytes batch, const BatchHeader& header, Se
     cursor.next = offset + 1;
   }
   pass_batch(header, cursor);
+  if (header.count > 0) time_passed_ = header.max_timestamp;
   return {};
 }
 

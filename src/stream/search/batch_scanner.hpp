@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <optional>
 
 #include "stream/api/partitions.hpp"
 #include "stream/format/batch.hpp"
@@ -24,6 +25,9 @@ class BatchScanner {
   // passes a match to `found` before it counts the record.
   Result<void> scan(FetchedPartition fetched, SearchCursor& cursor, const Found& found);
 
+  // The greatest timestamp of the last batch whose records scan() has all examined.
+  std::optional<std::int64_t> time_passed() const { return time_passed_; }
+
   // Adds a match to the reply.
   void add(SearchMatch match);
   bool is_full() const;
@@ -42,6 +46,7 @@ class BatchScanner {
   const std::chrono::steady_clock::time_point deadline_;
   TextFinder finder_;
   bool tuned_ = false;
+  std::optional<std::int64_t> time_passed_;  // in the last call of scan()
   std::size_t match_bytes_ = 0;
 };
 

@@ -9,6 +9,8 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr Millis search_download_wait{1000};
+// The matches that may wait in a merge, as a multiple of what a reply may have.
+constexpr std::size_t waiting_replies_max = 16;
 
 Status check_search(const SearchRequest& request) {
   const SearchQuery& query = request.query;
@@ -18,6 +20,8 @@ Status check_search(const SearchRequest& request) {
   if (!query.in_key && !query.in_value && !query.in_headers)
     why = "choose at least one of key, value and headers";
   if (query.from_ms > query.until_ms) why = "the time range ends before it begins";
+  if (query.newest_first && query.oldest_first)
+    why = "a search cannot begin with both the newest and the oldest records";
   if (request.matches_max < 1 || request.matches_max > search_matches_max)
     why = fmt::format("a request must ask for 1 to {} matches", search_matches_max);
   return why.empty() ? Status() : Status{Errc::invalid_request, why};
@@ -84,6 +88,53 @@ SearchCursor ScanSteps::cover(const PartitionDescription& partition) {
   if (end < partition.high_watermark)
     reply_.gaps.push_back({index, end, partition.high_watermark, SearchGap::open_transaction});
   return {topic_id_, index, start, start, end};
+}
+
+void ScanSteps::open_merge(Done<Positions> next) {
+  if (request_.cursor.empty()) {
+    DescribePartitions all;
+    for (const std::int32_t one : partitions_) all.partitions.push_back({query_.topic, one});
+    merge_opened_ = std::move(next);
+    return service_.send(std::move(all), then(&ScanSteps::on_merge_described));
+  }
+  auto decoded = decode_merged_cursor(request_.cursor, query_);
+  if (!decoded) return refuse_cursor();
+  topic_id_ = decoded->topic;
+  merged_offsets_ = decoded->offsets;
+  next(std::move(decoded->positions));
+}
+
+void ScanSteps::on_merge_described(const std::vector<PartitionDescription>& described) {
+  Positions positions;
+  for (const PartitionDescription& one : described) {
+    if (!one.status.ok()) return fail(one.id.partition, one.status);
+    const SearchCursor covered = cover(one);
+    if (covered.begin == covered.end) continue;
+    positions.push_back({covered.partition, covered.begin, covered.end,
+                         query_.newest_first ? INT64_MAX : INT64_MIN});
+    merged_offsets_ += covered.end - covered.begin;
+  }
+  if (positions.size() > search_merged_partitions_max) {
+    return refuse({Errc::invalid_request,
+                   fmt::format("a search in the order of time covers at most {} partitions with "
+                               "records; choose partitions, or search by partition",
+                               search_merged_partitions_max)});
+  }
+  merge_opened_(std::move(positions));
+}
+
+void ScanSteps::pause_merge(Positions positions) {
+  std::erase_if(positions, [](const auto& one) { return one.next == one.begin; });
+  double left = 0;
+  for (const auto& one : positions) left += static_cast<double>(one.next - one.begin);
+  reply_.progress = 1 - left / std::max({static_cast<double>(merged_offsets_), left, 1.0});
+  reply_.cursor = encode_merged_cursor({topic_id_, merged_offsets_, std::move(positions)}, query_);
+  respond();
+}
+
+bool ScanSteps::is_merge_spent(std::size_t waiting_bytes) const {
+  return advanced_ &&
+         (scanner_.is_spent() || waiting_bytes / waiting_replies_max > request_.match_bytes_max);
 }
 
 // What was found comes first. The next request meets the error again.

@@ -18,6 +18,8 @@ namespace varve::inline v0::stream {
 
 // Small enough to stay in the processor's cache, and to occupy a broker's thread only briefly.
 inline constexpr std::size_t search_fetch_bytes = 512 << 10;
+// A merge reads many partitions at a time, so it begins with little of each.
+inline constexpr std::size_t search_first_fetch_bytes = 16 << 10;
 
 // The end of the damaged offsets at which a fetch has failed. Returns 0 for other errors.
 std::int64_t end_of_damage(const Status& status);
@@ -59,6 +61,15 @@ class ScanSteps : public std::enable_shared_from_this<ScanSteps> {
   // The offsets that a search of the partition covers. Reports those behind an open transaction.
   SearchCursor cover(const PartitionDescription& partition);
 
+  // For a merge: passes on the offsets that are left in each partition, from the request's cursor
+  // or, at first, from the leaders.
+  using Positions = std::vector<MergedCursor::Position>;
+  void open_merge(Done<Positions> next);
+  // Responds with the positions that have offsets left.
+  void pause_merge(Positions positions);
+  // Whether a merge must pause, if the matches that wait for their turn take `waiting_bytes`.
+  bool is_merge_spent(std::size_t waiting_bytes) const;
+
   void fail(std::int32_t partition, const Status& why);
   void fail_as_shortened(std::int32_t partition);
   void finish();
@@ -83,8 +94,11 @@ class ScanSteps : public std::enable_shared_from_this<ScanSteps> {
 
  private:
   void on_topic(const TopicPtr& topic);
+  void on_merge_described(const std::vector<PartitionDescription>& described);
 
   const std::shared_ptr<SearchThread> thread_;
+  std::int64_t merged_offsets_ = 0;  // of all partitions, when the search began
+  Done<Positions> merge_opened_;
   Done<SearchReply> done_;  // empty once it has been called
 };
 

@@ -34,6 +34,8 @@ struct SearchQuery {
   bool newest_first = false;
   // A field also matches if it has the text once the escapes of JSON strings are replaced.
   bool unescape = true;
+  // Each partition by ascending offset, and all merged by timestamp. Not with `newest_first`.
+  bool oldest_first = false;
 };
 
 // A request ends at the first limit that it reaches. It may exceed one by a batch or a match.
@@ -88,7 +90,7 @@ struct SearchGap {
 
 struct SearchReply {
   Status status{};                     // after an error, the request's cursor is still valid
-  std::vector<SearchMatch> matches{};  // by partition and offset, unless `newest_first`
+  std::vector<SearchMatch> matches{};  // by partition and offset, unless they are merged
   std::vector<SearchGap> gaps{};
   std::uint64_t scanned_records = 0;
   std::uint64_t scanned_bytes = 0;      // as they were fetched, before decompression

@@ -18,7 +18,7 @@ std::string seal_cursor(WireWriter fields, const SearchQuery& query) {
   all.flag(query.in_key).flag(query.in_value).flag(query.in_headers).flag(query.ignore_case);
   all.flag(query.isolation == Isolation::read_committed);
   for (const std::int32_t partition : query.partitions) all.i32(partition);
-  if (query.newest_first) all.flag(true);
+  if (query.newest_first || query.oldest_first) all.flag(query.newest_first);
   const std::string covered = all.take();
   fields.i32(static_cast<std::int32_t>(crc32c_of(bytes(covered))));
 
@@ -51,10 +51,10 @@ std::string encode_search_cursor(const SearchCursor& cursor, const SearchQuery& 
   return seal_cursor(std::move(fields), query);
 }
 
-std::string encode_backward_cursor(const BackwardCursor& cursor, const SearchQuery& query) {
+std::string encode_merged_cursor(const MergedCursor& cursor, const SearchQuery& query) {
   WireWriter fields = WireWriter::versioned();
   fields.uuid(cursor.topic).i64(cursor.offsets).count(cursor.positions.size());
-  for (const BackwardCursor::Position& one : cursor.positions)
+  for (const MergedCursor::Position& one : cursor.positions)
     fields.i32(one.partition).i64(one.begin).i64(one.next).i64(one.time);
   return seal_cursor(std::move(fields), query);
 }
@@ -70,17 +70,17 @@ std::optional<SearchCursor> decode_search_cursor(std::string_view encoded,
   return cursor;
 }
 
-std::optional<BackwardCursor> decode_backward_cursor(std::string_view encoded,
-                                                     const SearchQuery& query) {
+std::optional<MergedCursor> decode_merged_cursor(std::string_view encoded,
+                                                 const SearchQuery& query) {
   const std::string fields = cursor_fields(encoded);
   WireReader in = WireReader::versioned(fields);
-  BackwardCursor cursor{in.uuid(), in.i64()};
+  MergedCursor cursor{in.uuid(), in.i64()};
   cursor.positions.resize(std::min(in.count(), search_merged_partitions_max));
-  for (BackwardCursor::Position& one : cursor.positions) {
+  for (MergedCursor::Position& one : cursor.positions) {
     one = {in.i32(), in.i64(), in.i64(), in.i64()};
     if (one.begin < 0 || one.next <= one.begin) return std::nullopt;
   }
-  if (encode_backward_cursor(cursor, query) != encoded) return std::nullopt;
+  if (encode_merged_cursor(cursor, query) != encoded) return std::nullopt;
   return cursor;
 }
 

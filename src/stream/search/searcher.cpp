@@ -36,7 +36,7 @@ void Searcher::search(const std::string& client, SearchRequest request, Done<Sea
     return done({to_status(started.error())});
   auto slot = std::make_shared<const std::string>(client);
   running_.push_back(slot);
-  const auto start = request.query.newest_first ? start_backward_scan : start_topic_scan;
+  const auto start = request.query.newest_first ? start_backward_scan : start_forward_scan;
   start(service_, thread_, std::move(request),
         [slot = std::move(slot), done = std::move(done)](SearchReply reply) mutable {
           slot.reset();  // before the client can send its next request
