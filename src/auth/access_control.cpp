@@ -345,8 +345,13 @@ std::string AccessControl::why_unenforced(const Acl& acl) const {
   if (const auto valid = validate(acl); !valid) return valid.error().context();
   const std::string user = acl.principal.substr(user_prefix.size());
   std::string why = why_doubtful_resource(acl);
-  if (why.empty() && principal_of(user, "").account == Accounts::unknown)
+  if (why.empty() && principal_of(user, "").account == Accounts::unknown) {
     why = why_doubtful_principal(user);
+    // The name in a token or a certificate needs no user.
+    if (why.empty() && user != "*" && user != "ANONYMOUS" && requires_login() &&
+        !has_had_external_identities())
+      why = "there is no user " + quoted_name(user) + "; create it, or check the spelling";
+  }
   if (!enforces_acls()) return why + (why.empty() ? "" : ". ") + acls_are_off;
   if (acl.permission == Permission::deny && impl_->super_users.contains(user))
     return "a deny is not enforced for the super user " + acl.principal +

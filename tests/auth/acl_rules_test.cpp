@@ -101,6 +101,9 @@ TEST_CASE("acl rules: a legal name that looks like a mistake gets a warning", "[
        {"a,b", "svc-*", " a", "CN=a, O=b", "/O=b/CN=a", "Group:ops", "anonymous"})
     CHECK_THAT(warning_for(user), Catch::Contains("named exactly"));
   site.access->set_password("a,b", "secret").value();
+  CHECK_THAT(warning_for("alcie"), Catch::Contains("there is no user 'alcie'"));
+  for (const char* user : {"a,b", "*", "ANONYMOUS"}) CHECK(warning_for(user).empty());
+  site.access->remember_external_identities().value();
   for (const char* user : {"a,b", "*", "CN=a,O=b\\, Inc.", "CN=*.example.com", "a+b@example.com"})
     CHECK(warning_for(user).empty());
   for (const Acl& acl : {bob_reads("a,b"), bob_reads("a*"), bob_reads("*", PatternType::prefixed)})
