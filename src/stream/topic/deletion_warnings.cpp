@@ -31,11 +31,17 @@ std::vector<std::string> deletion_warnings(const TopicSettings& before,
   const char* const archive = before.tiered ? ", also from the archive" : "";
   const bool other_clock =
       kept.age != Millis(0) && kept.by_timestamp != before.retention.by_timestamp;
-  if (is_tighter_limit(before.retention.age, kept.age) || other_clock)
+  const bool less_time = is_tighter_limit(before.retention.age, kept.age) || other_clock;
+  const bool fewer_bytes = is_tighter_limit(before.retention.bytes, kept.bytes);
+  // A setting of 0 becomes the least limit, because a limit of 0 is none.
+  const bool keeps_none = kept.age == Millis(1) || kept.bytes == 1;
+  if (keeps_none && (less_time || fewer_bytes))
+    warnings.push_back(fmt::format("Records will be deleted as soon as possible{}.", archive));
+  if (!keeps_none && less_time)
     warnings.push_back(fmt::format("Records {} more than {} ago will be deleted{}.",
                                    kept.by_timestamp ? "with a timestamp of" : "appended",
                                    age_in_words(kept.age), archive));
-  if (is_tighter_limit(before.retention.bytes, kept.bytes))
+  if (!keeps_none && fewer_bytes)
     warnings.push_back(
         fmt::format("The oldest records of each partition above {} bytes will be deleted{}.",
                     kept.bytes, archive));

@@ -27,6 +27,8 @@ struct Setting {
 
 constexpr std::string_view unlimited = "9223372036854775807";
 constexpr std::string_view no_effect = "Accepted for compatibility with Kafka. It has no effect.";
+constexpr std::string_view unused_retention_help =
+    "It has no effect on this topic, because its cleanup.policy does not include delete.";
 constexpr std::string_view throttle_help =
     "The replicas that a reassignment's throttle applies to: a list of PARTITION:NODE, or *.";
 constexpr std::size_t setting_bytes_max = 1024;
@@ -158,7 +160,10 @@ std::string expectation(const Setting& setting, std::string_view value) {
       const auto number = parse_setting<std::int64_t>(value);
       if (number == 0 && setting.name == "compression.gzip.level") return "from 1 to 9, or -1";
       if (number && *number >= setting.min && *number <= max) return {};
-      return fmt::format("an integer from {} to {}", setting.min, max);
+      const char* const unit = setting.name.ends_with(".ms")      ? " ms"
+                               : setting.name.ends_with(".bytes") ? " bytes"
+                                                                  : "";
+      return fmt::format("an integer from {} to {}{}", setting.min, max, unit);
     }
     case ConfigType::real: {
       const auto number = parse_setting<double>(value);
@@ -430,8 +435,10 @@ TopicConfig to_config(const TopicOptions& options) {
 std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerOptions& broker,
                                            const TopicConfig& overrides) {
   const EffectiveConfig config(own, broker, &overrides);
+  const bool deletes = list_has(config.string("cleanup.policy"), "delete");
   std::vector<ConfigEntry> entries;
   for (const Setting& setting : known_settings) {
+    const bool is_unused = !deletes && setting.name.starts_with("retention.");
     ConfigSource source = ConfigSource::built_in;
     if (broker.topic_defaults.contains(setting.name) || overrides.contains(setting.name))
       source = ConfigSource::broker;
@@ -439,7 +446,7 @@ std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerO
     if (source == ConfigSource::built_in && setting.name.starts_with("internal.")) continue;
     entries.push_back({std::string(setting.name), std::string(config.string(setting.name)), source,
                        std::string(config.fallback(setting.name)), setting.type, false,
-                       setting.help});
+                       is_unused ? unused_retention_help : setting.help});
   }
   return entries;
 }
