@@ -122,6 +122,7 @@ void begin_request(Exchange& exchange, const std::function<void()>& refuse) {
   if (refuse) refuse();
   check_certificate(exchange);
   exchange.topic_name = find_value(exchange.variables, "topic").value_or("");
+  exchange.topic_id = exchange.parameter("topic_id");
   exchange.traceparent = exchange.request.header("traceparent").value_or("");
   exchange.spend_rate();
   check_host(exchange);

@@ -111,9 +111,18 @@ void Call::require_metadata() const {
 }
 
 stream::TopicPtr Call::existing_topic(std::string_view topic) const {
-  if (stream::TopicPtr found = catalog().topic(topic)) return found;
-  require_metadata();
-  throw Failure(404, "unknown_topic", fmt::format("the topic {} does not exist", in_quotes(topic)));
+  stream::TopicPtr found = catalog().topic(topic);
+  if (!found) {
+    require_metadata();
+    throw Failure(404, "unknown_topic",
+                  fmt::format("the topic {} does not exist", in_quotes(topic)));
+  }
+  if (!topic_id || *topic_id == stream::to_text(found->id)) return found;
+  const bool reads = request_kind == stream::CompletedRequest::Kind::consume;
+  Failure replaced(410, reads ? "stream_ended" : "topic_replaced",
+                   "the topic was deleted and created again", "topic_id");
+  replaced.advise("to use the new one, leave out topic_id");
+  throw Failure(std::move(replaced));
 }
 
 void Call::finish(unsigned status, std::size_t response_bytes) {

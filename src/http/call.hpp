@@ -82,7 +82,7 @@ class Call : public std::enable_shared_from_this<Call> {
   }
   // Authorizes first, so that a denial does not reveal whether the topic exists.
   stream::TopicPtr find_topic(Operation operation, std::string_view topic) const;
-  // Throws unless the topic exists. Authorizes nothing.
+  // Throws unless the topic exists, and has `topic_id` if that is set. Authorizes nothing.
   stream::TopicPtr existing_topic(std::string_view topic) const;
   // False on a node that has not joined its cluster, and so knows no topics or users.
   bool has_metadata() const;
@@ -94,6 +94,8 @@ class Call : public std::enable_shared_from_this<Call> {
   stream::CompletedRequest::Kind request_kind = stream::CompletedRequest::Kind::other;
   std::size_t request_bytes = 0;
   std::string topic_name{};
+  // A topic that is created again has the same name and offsets, so a client can name the one it means.
+  std::optional<std::string> topic_id{};
   std::string traceparent{};
 
  protected:

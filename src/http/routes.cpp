@@ -13,7 +13,8 @@ constexpr std::string_view acl_parameters =
     "principal,permission,operation,resource,name,pattern,host";
 
 constexpr Route route_table[] = {
-    {"POST", "/v1/topics/{topic}/records", "produce_records", produce_records, "partition,ack"},
+    {"POST", "/v1/topics/{topic}/records", "produce_records", produce_records,
+     "partition,ack,topic_id"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/records", "read_records", read_records,
      "from,max,isolation,until,truncate,topic_id"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/events", "tail_partition", tail_partition,
@@ -23,11 +24,12 @@ constexpr Route route_table[] = {
     {"POST", "/v1/topics/{topic}/search", "search_records", search_records},
     {"GET", "/v1/topics", "list_topics", list_topics},
     {"POST", "/v1/topics", "create_topic", create_topic},
-    {"GET", "/v1/topics/{topic}", "get_topic", get_topic},
-    {"DELETE", "/v1/topics/{topic}", "delete_topic", delete_topic},
-    {"POST", "/v1/topics/{topic}/config", "alter_topic_config", alter_topic_config},
-    {"POST", "/v1/topics/{topic}/config/preview", "preview_topic_config", preview_topic_config},
-    {"POST", "/v1/topics/{topic}/partitions", "add_partitions", add_partitions},
+    {"GET", "/v1/topics/{topic}", "get_topic", get_topic, "topic_id"},
+    {"DELETE", "/v1/topics/{topic}", "delete_topic", delete_topic, "topic_id"},
+    {"POST", "/v1/topics/{topic}/config", "alter_topic_config", alter_topic_config, "topic_id"},
+    {"POST", "/v1/topics/{topic}/config/preview", "preview_topic_config", preview_topic_config,
+     "topic_id"},
+    {"POST", "/v1/topics/{topic}/partitions", "add_partitions", add_partitions, "topic_id"},
     {"GET", "/v1/topics/{topic}/groups", "list_topic_groups", list_topic_groups},
     {"GET", "/v1/groups", "list_groups", list_groups, "limit,cursor"},
     {"GET", "/v1/groups/{group}", "get_group", get_group},

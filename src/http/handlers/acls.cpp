@@ -103,6 +103,12 @@ class AclQuery {
   std::optional<auth::AclFilter> with_plus_;
 };
 
+std::size_t count_new_acls(const auth::AccessControl& access, const std::vector<auth::Acl>& acls) {
+  std::set<auth::Acl> missing(acls.begin(), acls.end());
+  for (const auth::Acl& stored : access.acls()) missing.erase(stored);
+  return missing.size();
+}
+
 // Elsewhere an empty parameter selects the default. Here a script's unset variable would then
 // delete more than it should.
 void require_narrow_deletion(const Exchange& exchange) {
@@ -138,6 +144,7 @@ void create_acls(Exchange& exchange) {
   for (const InputJson& item : *list)
     acls.push_back(acl_in(item, "acls[" + std::to_string(acls.size()) + "]"));
   change_access(exchange, [&access, acls = std::move(acls)](const auth::AuditedAdmin& audit) {
+    const std::size_t created = count_new_acls(access, acls);
     const stream::Status status = access_status(access.add_acls(acls));
     for (const auth::Acl& acl : acls) audit.acl_created(acl, status);
     require_ok(status);
@@ -145,7 +152,8 @@ void create_acls(Exchange& exchange) {
     for (const auth::Acl& acl : acls) warnings.insert(access.why_unenforced(acl));
     warnings.erase("");
     for (const std::string& warning : warnings) audit.warn(warning);
-    return Response{201, to_line({{"acls", acls_json(acls)}, {"warnings", warnings}})};
+    return Response{
+        201, to_line({{"acls", acls_json(acls)}, {"created", created}, {"warnings", warnings}})};
   });
 }
 

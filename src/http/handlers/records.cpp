@@ -158,7 +158,7 @@ std::optional<std::int64_t> topic_tag_for(const Exchange& exchange,
     return found->second;
   const bool is_event_source =
       exchange.request.header("accept").value_or("").find("text/event-stream") != std::string::npos;
-  if (!is_event_source || exchange.parameter("topic_id")) return std::nullopt;
+  if (!is_event_source || exchange.topic_id) return std::nullopt;
   return tag_of(topic);
 }
 
@@ -170,16 +170,6 @@ bool is_browser_event_source(const Request& request) {
          request.header("user-agent").value_or("").starts_with("Mozilla/");
 }
 
-// A topic that is created again reuses its offsets, so a client that continues names the one it means.
-stream::TopicPtr topic_to_read(Exchange& exchange) {
-  stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
-  if (const auto id = exchange.parameter("topic_id"); id && *id != stream::to_text(topic->id))
-    throw Failure(410, "stream_ended",
-                  "the topic was deleted and created again; read the new one without topic_id",
-                  "topic_id");
-  return topic;
-}
-
 void describe_source(NamedValues& headers, const stream::TopicMetadata& topic, bool unverified) {
   headers.emplace_back("Varve-Topic-Id", stream::to_text(topic.id));
   if (unverified) headers.emplace_back("Varve-Resume", "unverified");
@@ -188,7 +178,7 @@ void describe_source(NamedValues& headers, const stream::TopicMetadata& topic, b
 
 void tail(Exchange& exchange, bool whole_topic) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
-  const stream::TopicPtr topic = topic_to_read(exchange);
+  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
   const auto resumed = parse_event_id(exchange.request.header("last-event-id").value_or(""));
   const From from = parse_from(exchange, "end");
   const bool follow = follows(exchange);
@@ -196,8 +186,8 @@ void tail(Exchange& exchange, bool whole_topic) {
     for (EventStream::Cursor& cursor : cursors)
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
         cursor = {cursor.partition, found->second, follow || found->second != cursor.end};
-    const bool unverified = !resumed.empty() && !resumed.contains(topic_tag_partition) &&
-                            !exchange.parameter("topic_id");
+    const bool unverified =
+        !resumed.empty() && !resumed.contains(topic_tag_partition) && !exchange.topic_id;
     describe_source(exchange.response_headers, *topic, unverified);
     exchange.respond(std::make_shared<EventStream>(
         exchange.context(),
@@ -275,6 +265,9 @@ void work_on_body(Exchange& exchange, std::function<void()> work, std::function<
 void produce_records(Exchange& exchange) {
   exchange.request_kind = stream::CompletedRequest::Kind::produce;
   const std::string name = exchange.variable("topic");
+  // A request that names a topic's id must not create another topic.
+  const stream::TopicPtr existing = exchange.topic_id ? exchange.find_topic(Operation::write, name)
+                                                      : exchange.catalog().topic(name);
   authorize_append(exchange, name);
   const auto append = std::make_shared<Append>();
   append->options.partition = exchange.number("partition", 0, INT32_MAX);
@@ -295,7 +288,7 @@ void produce_records(Exchange& exchange) {
     work_on_body(
         exchange, [&exchange, append, topic] { append->prepare(exchange.context(), topic); }, send);
   };
-  if (const stream::TopicPtr topic = exchange.catalog().topic(name)) return opened(topic);
+  if (existing) return opened(existing);
   // Validation comes first, so that a refused request creates no topic.
   work_on_body(
       exchange, [&exchange, append, name] { append->check_new_topic(exchange.context(), name); },
@@ -304,7 +297,7 @@ void produce_records(Exchange& exchange) {
 
 void read_records(Exchange& exchange) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
-  const stream::TopicPtr topic = topic_to_read(exchange);
+  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
   describe_source(exchange.response_headers, *topic, false);
   PageRequest request;
   request.from = partition_in_path(exchange, *topic);

@@ -114,6 +114,10 @@ class AccessSuite:
         self.assertEqual(self.audited("shop"), ["create_acl", "delete_acl"])
         useless = {**prefix, "principal": "admin", "permission": "deny", "name": "x"}
         self.assertIn("super user", self.grant(useless)["warnings"][0])
+        mistyped = {**useless, "principal": "bbo"}
+        reply = self.grant(useless, mistyped, mistyped)
+        self.assertEqual(reply["created"], 1)
+        self.assertIn("there is no user 'bbo'", reply["warnings"][1])
 
     def test_a_revocation_takes_effect_or_says_why_not(self):
         def revoke(query):

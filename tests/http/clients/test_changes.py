@@ -99,6 +99,23 @@ class Changes(GatewayTest):
         self.assertEqual(self.produce(self.name, ["c"], 2), [{"partition": 2, "offset": 0}])
         self.assert_audit("add_partitions", "partitions=3")
 
+    def test_a_request_with_a_topic_id_reaches_no_other_topic(self):
+        config = {"config": {"retention.ms": 1}}
+        requests = [("GET", "", None), ("POST", "/records", {"value": "a"}),
+                    ("POST", "/config/preview", config), ("POST", "/config", config),
+                    ("POST", "/partitions", {"partitions": 3}), ("DELETE", "", None)]
+        query = "?topic_id=" + self.call("GET", self.topic)["id"]
+        self.call("POST", self.topic + "/records" + query, {"value": "a"})
+        self.call("DELETE", self.topic + query, status=204)
+        for method, path, body in requests:
+            self.refused(404, "unknown_topic", method, self.topic + path + query, body)
+        self.create(self.name, 2)
+        for method, path, body in requests:
+            self.refused(410, "topic_replaced", method, self.topic + path + query, body)
+        topic = self.call("GET", self.topic)
+        self.assertEqual((topic["record_count"], topic["partition_count"], self.config()),
+                         (0, 2, {}))
+
     def test_bad_input(self):
         for path in [self.topic + "/config", self.topic + "/config/preview"]:
             for config in [{"retention.ms": "soon"}, {"unknown": None}, {"write.quorum": 9}]:
