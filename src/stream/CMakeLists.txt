@@ -98,10 +98,13 @@ set(sources
     group/group_cleanup.cpp
     group/group_coordinator.cpp
     group/group_offsets.cpp
+    group/group_packing.cpp
     group/group_publication.cpp
+    group/group_rewind.cpp
     group/offsets_log.cpp
     group/offsets_records.cpp
     group/offsets_topic.cpp
+    group/packed_offsets.cpp
     group/target_planner.cpp
     health/causes.cpp
     health/known_findings.cpp

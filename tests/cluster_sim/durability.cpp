@@ -164,7 +164,8 @@ void Durability::require_entries(Table table, const std::vector<TablePromise>& e
   for (Node& node : world_.nodes) {
     const simos::Outside at_once;
     const auto [folder, prefix] = place_of(table, node);
-    const SyncedLogs::Values values = logs_.table(node, folder);
+    SyncedLogs::Values values = logs_.table(node, folder);
+    if (table == Table::groups) unpack_offsets(values, prefix);
     for (std::size_t i = 0; i < entries.size(); ++i)
       if (entries[i].is_kept_in(values, prefix)) --missing[i];
     if (std::ranges::max(missing) <= 0) return;

@@ -1,6 +1,7 @@
 #include "cluster_sim/promises.hpp"
 
 #include "stream/format/wire.hpp"
+#include "stream/group/packed_offsets.hpp"
 #include "stream/share/share_format.hpp"
 
 namespace varve::cluster_sim {
@@ -43,6 +44,21 @@ bool is_deliverable(std::string_view share_state, std::int64_t offset) {
 }
 
 }  // namespace
+
+void unpack_offsets(std::map<std::string, std::string, std::less<>>& values,
+                    const std::string& prefix) {
+  for (auto packed = values.lower_bound(prefix + 'i');
+       packed != values.end() && packed->first.starts_with(prefix + 'i'); ++packed) {
+    const std::string group =
+        stream::WireReader(std::string_view(packed->first).substr(prefix.size() + 1)).string();
+    stream::visit_packed_offsets(packed->second, [&](const auto& partition, const auto& stored) {
+      values.try_emplace(prefix + offset_key(group, partition), stored.encode());
+      return true;
+    });
+  }
+  const std::string deleted = stream::StoredOffset().encode();
+  std::erase_if(values, [&](const auto& entry) { return entry.second == deleted; });
+}
 
 TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
                             std::int64_t offset_min) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 
@@ -35,6 +36,10 @@ struct TablePromise {
     return true;
   }
 };
+
+// Replaces the packed offsets among a table's `values` by the single entries that they stand for.
+void unpack_offsets(std::map<std::string, std::string, std::less<>>& values,
+                    const std::string& prefix);
 
 TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
                             std::int64_t offset_min);

@@ -18,16 +18,16 @@ using Kind = OffsetChange::Kind;
 
 constexpr std::int32_t partitions_max = 3;
 constexpr std::int32_t all_partitions = -1;
-constexpr std::int64_t retention_ms = 2000;
+constexpr Millis long_pause{60'000};  // after which a group without members is packed
 
 class Model {
  public:
-  explicit Model(ModelRun& run)
-      : run_(run), rig_(run), table_(run), clients_(run, rig_, coordinator_) {
+  Model(ModelRun& run, bool packs)
+      : packs_(packs), run_(run), rig_(run), table_(run), clients_(run, rig_, coordinator_) {
     stream::GroupLimits& limits = rig_.context.options.groups;
     limits.initial_rebalance_delay = Millis(first_delay_ms);
     limits.consumer_session_timeout = Millis(session_ms);
-    limits.offset_retention = Millis(retention_ms);
+    limits.offset_retention = Millis(retention_ms_);
   }
 
   void run() {
@@ -59,7 +59,8 @@ class Model {
             [](const stream::TransactionRef&, const std::string&) { return Errc::none; },
             [this](std::int64_t producer, const std::string&) {
               return producer_with(producer).is_open;
-            }});
+            },
+            false, nullptr, nullptr, [this] { return packs_; }});
     run_.expect(coordinator_->load().has_value(), "the coordinator loads");
     clients_.disconnect();
     if (clients_.classic) clients_.classic->restart(clients_.describe());
@@ -81,7 +82,12 @@ class Model {
     if (step_ == steps + 1)
       for (std::size_t i = 0; i < clients_.live.size(); ++i) clients_.start(i);
     time_passes_ = clients_.is_calm ? step_ % 3 == 0 : run_.one_in(6);
-    if (time_passes_) {
+    // In runs that pack, members stay away for most steps.
+    const bool is_quiet = packs_ && !clients_.is_calm && step_ % 50 >= 10;
+    if (is_quiet && !time_passes_) time_passes_ = run_.one_in(6);
+    if (time_passes_ && is_quiet) {
+      run_.pass(long_pause);
+    } else if (time_passes_) {
       run_.pass(Millis(clients_.is_calm ? 1000 : 250 << run_.pick(6)));
     } else if (clients_.is_calm) {
       for (const auto& client : clients_.live) clients_.act(client);
@@ -90,14 +96,16 @@ class Model {
     } else if (run_.one_in(20)) {
       change_topic();
     } else {
-      for (std::uint64_t left = run_.between(1, 4); left > 0; --left) send_any();
+      for (std::uint64_t left = run_.between(1, 4); left > 0; --left) send_any(is_quiet);
     }
     return true;
   }
 
-  void send_any() {
+  void send_any(bool is_quiet) {
     const std::size_t index = run_.pick(clients_.live.size());
-    const std::uint64_t choice = run_.below(100);
+    // While a packed group is deleted, other requests get an error that no reference knows.
+    if (std::ranges::any_of(table_.queued(), deletes_packed_group)) return;
+    const std::uint64_t choice = is_quiet ? 84 + run_.below(22) : run_.below(100);
     if (choice < 56)
       clients_.act(clients_.live[index]);
     else if (choice < 58)
@@ -114,7 +122,7 @@ class Model {
       end_transaction(run_.pick(2));
     else if (choice < 97)
       expire();
-    else if (choice < 99)
+    else if (choice < 99 || choice > 101)
       delete_offsets();
     else
       rewind();
@@ -209,7 +217,7 @@ class Model {
     for (std::int32_t partition = 0; is_empty && partition < partitions_max; ++partition) {
       const std::int64_t offset = in_table(partition).committed;
       if (offset < 0 ||
-          (commit_times_[offset] + retention_ms > run_.now_ms() && !rewound_to_.contains(offset)))
+          (commit_times_[offset] + retention_ms_ > run_.now_ms() && !rewound_to_.contains(offset)))
         continue;
       add_request(partition, {Kind::erase});
     }
@@ -263,6 +271,10 @@ class Model {
     compare();
   }
 
+  static bool deletes_packed_group(const stream::Store::Changes& changes) {
+    return !changes.empty() && changes[0].key == stream::packed_key("g") && !changes[0].value;
+  }
+
   static bool has_members(const stream::Store::Changes& changes) {
     return std::ranges::any_of(changes, [](const stream::KeyValue& one) {
       return one.key.starts_with(static_cast<char>(GroupKey::Kind::membership)) ||
@@ -279,6 +291,11 @@ class Model {
     if (!table_.next().empty())
       run_.note("write of {} keys from '{}': {}", table_.next().size(), table_.next()[0].key[0],
                 static_cast<int>(outcome));
+    run_.reach("packed group is deleted", deletes_packed_group(table_.next()));
+    for (const stream::KeyValue& one : table_.next()) {
+      run_.reach(fails ? "packing fails" : "group is packed", one.key[0] == 'i' && one.value);
+      run_.reach("packed offset is deleted", one.value == stream::StoredOffset().encode());
+    }
     table_.end_next(outcome);
   }
 
@@ -297,7 +314,14 @@ class Model {
   OffsetState in_table(std::int32_t partition) const {
     const auto offset_at = [&](GroupKey::Kind kind, std::int64_t producer) -> std::int64_t {
       const auto value = table_.get(GroupKey{kind, "g", {"t", partition}, producer}.encode());
-      const auto stored = value ? stream::StoredOffset::decode(*value) : std::nullopt;
+      auto stored = value ? stream::StoredOffset::decode(*value) : std::nullopt;
+      const auto packed = table_.get(stream::packed_key("g"));
+      if (!value && packed && kind == GroupKey::Kind::offset) {
+        stream::visit_packed_offsets(*packed, [&](const auto& of, const auto& offset) {
+          if (of.partition == partition) stored = offset;
+          return true;
+        });
+      }
       return stored && stored->topic_id == topic_id_ ? stored->offset : -1;
     };
     OffsetState found{offset_at(GroupKey::Kind::offset, -1)};
@@ -398,6 +422,8 @@ class Model {
            group.members.size() == clients_.live.size();
   }
 
+  const bool packs_;
+  const std::int64_t retention_ms_ = packs_ ? 10 * long_pause.count() : 2000;
   ModelRun& run_;
   CoordinatorRig rig_;
   ModelStore table_;
@@ -448,7 +474,14 @@ TEST_CASE("machines: the group coordinator follows its references", "[machines]"
                "membership is not stored",
                "unacknowledged write survives",
                "leadership ends during a write"},
-              [](ModelRun& run) { Model(run).run(); });
+              [](ModelRun& run) { Model(run, false).run(); });
+}
+
+TEST_CASE("machines: a group that is packed follows the same references", "[machines]") {
+  check_model(300,
+              {"group is packed", "packing fails", "packed offset is deleted",
+               "packed group is deleted", "offsets expire", "rewind", "topic is created again"},
+              [](ModelRun& run) { Model(run, true).run(); });
 }
 
 }  // namespace

@@ -1,11 +1,13 @@
 // golden/v1.txt holds version 1 of every stored format of a broker, one item a line: its folder,
-// then its key and value in hexadecimal. v2.txt holds the items that have a version 2, and
-// queue_topics_v1.txt the topics of queues. They never change once released.
+// then its key and value in hexadecimal. v2.txt holds the items that have a version 2,
+// queue_topics_v1.txt the topics of queues, and packed_offsets_v1.txt an idle group. They never
+// change once released.
 #include <fstream>
 #include <sstream>
 
 #include <fmt/format.h>
 
+#include "stream/group/packed_offsets.hpp"
 #include "stream/rig.hpp"
 #include "stream/share/queue_topics.hpp"
 #include "support/paths.hpp"
@@ -181,6 +183,23 @@ TEST_CASE("golden: an offset with a retention time, or beyond the end, has versi
   rig.restart();
   CHECK(rig.committed("h").offset == 9);
   CHECK(rig.committed("h").metadata == "note");
+}
+
+TEST_CASE("golden: the packed offsets of a group have version 1") {
+  Rig rig(fix_environment);
+  rig.volume = std::make_shared<FaultyVolume>();
+  restore_state(*rig.volume, golden_text() + golden_text("packed_offsets_v1.txt"));
+  rig.restart();
+  CHECK(rig.committed("idle").offset == 1);
+  CHECK(rig.committed("idle").leader_epoch == 0);
+  CHECK(rig.committed("idle").metadata == "note");
+
+  const Uuid topic = rig.service().catalog().topic("t")->id;
+  const std::int64_t time = golden_time.time_since_epoch().count();
+  const std::string packed = pack_offsets({{{"t", 0}, {topic, 1, 0, time, "note"}},
+                                           {{"t", 1}, {topic, 300, -1, time - 1, "", time, true}}});
+  CHECK(fmt::format("_groups {} {}\n", to_hex(bytes(packed_key("idle"))), to_hex(bytes(packed))) ==
+        golden_text("packed_offsets_v1.txt"));
 }
 
 TEST_CASE("golden: the topics of a queue have version 1") {

@@ -1,5 +1,6 @@
 #include "stream/base/id_budget.hpp"
 #include "stream/id_limit_suite.hpp"
+#include "stream/memory_remedy_suite.hpp"
 #include "stream/partition/partition_state.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -26,6 +27,17 @@ TEST_CASE("id limits: only idle transactional ids are evicted, and zombies stay 
 TEST_CASE("id limits: leaked producers are refused, and retries are still recognized") {
   Rig rig(suite::set_id_limits);
   suite::check_leaked_producers(rig, [&] { rig.cut_power(); });
+}
+
+TEST_CASE("id limits: the remedy of each refusal for lack of memory ends it") {
+  for (const suite::MemoryRefusal& refusal : suite::memory_refusals()) {
+    Rig rig(refusal.limit);
+    rig.options.expiration_interval = 20ms;
+    suite::check_memory_remedy(refusal, rig, *rig.clock, [&](const auto& change) {
+      change(rig.options);
+      rig.restart();
+    });
+  }
 }
 
 TEST_CASE("id limits: a replay does not fill the producer memory with expired producers") {
@@ -119,6 +131,18 @@ TEST_CASE("id limits: members and open transactions count") {
   });
   CHECK(client.end(true) == Errc::none);
   CHECK(rig.ask(AddOffsetsToTransaction{client.ref, "g"}) == Errc::none);
+}
+
+TEST_CASE("id limits: an open transaction can grow again once its memory is raised") {
+  Rig rig([](BrokerOptions& options) { options.transactions.memory_bytes = 20'000; });
+  TransactionalClient client(rig, "id");
+  const auto add = [&](const std::string& group) {
+    return rig.ask(AddOffsetsToTransaction{client.ref, group});
+  };
+  suite::leak(add);
+  rig.options.transactions.memory_bytes *= 2;
+  rig.restart();
+  CHECK(add("leak-1000") == Errc::none);
 }
 
 TEST_CASE("id limits: a warning comes first, and expiry is logged and frees all memory") {

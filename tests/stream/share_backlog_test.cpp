@@ -184,6 +184,9 @@ TEST_CASE("share groups: waiting jobs leave memory for other groups") {
     REQUIRE(judge_jobs(a, fail_even_jobs(next, next + 500)) == Errc::none);
   CHECK(rig.service().direct().own_findings().at(0).remedy.ends_with("groups.memory_bytes"));
   CHECK(rig.commit({"other"}, 1) == Errc::none);
+  rig.options.groups.memory_bytes *= 16;
+  rig.restart();
+  CHECK(rig.service().direct().own_findings().empty());
 }
 
 TEST_CASE("share groups: a retry does not read the waiting jobs behind it") {

@@ -56,12 +56,12 @@ struct GroupLimits {
   std::chrono::milliseconds session_timeout_max = std::chrono::minutes(30);
 
   // Committed offsets are deleted when their group has had no members for this long. By default
-  // they stay until their group or their topic is deleted.
+  // they stay until their group or their topic is deleted, or the group is evicted.
   static constexpr std::chrono::milliseconds forever = std::chrono::days(36'500);
   std::chrono::milliseconds offset_retention = forever;
   std::uint32_t offset_metadata_bytes_max = 4096;
   std::uint32_t members_max = 10'000;  // of one group
-  std::uint32_t groups_max = 100'000;
+  std::uint32_t groups_max = 250'000;
 
   // The partitions that share groups read, counted once for each group.
   std::uint32_t share_partitions_max = 100'000;
@@ -72,7 +72,8 @@ struct GroupLimits {
   std::chrono::milliseconds consumer_heartbeat_interval = std::chrono::seconds(5);
 
   // For groups, their members and their offsets; 0: a share of the broker's memory. Near the limit,
-  // new ones get Errc::policy_violation. No committed offset is deleted to make room.
+  // groups without members are evicted if all their offsets are below their partitions' starts. If
+  // that frees too little, new ones get Errc::policy_violation.
   std::uint64_t memory_bytes = 0;
 };
 

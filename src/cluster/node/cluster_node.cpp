@@ -41,6 +41,8 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.retry_rules = [this](const std::string& group) {
     return stream::group_settings(catalog_, group).retry_rules();
   };
+  ports.may_pack = [this] { return views().metadata()->level() >= 6; };
+  ports.find_start = std::bind_front(&Peers::find_start, &peers_);
   ports.metadata_position = [this] { return views().metadata()->position(); };
   ports.sync_metadata = [this](Done<Status> done) {
     catalog_.submit(command::Sync{}, std::move(done));

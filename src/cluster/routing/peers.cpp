@@ -105,6 +105,12 @@ void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
                    {internal_retry_time, internal_retry_time});
 }
 
+void Peers::find_start(const stream::TopicPartition& partition,
+                       stream::Done<stream::OffsetResult> done) {
+  router_->request(partition, stream::ListOffset{partition, stream::ListOffset::earliest},
+                   std::move(done), {internal_retry_time, internal_retry_time});
+}
+
 void Peers::find_end(const stream::TopicPartition& partition,
                      stream::Done<stream::OffsetResult> done) {
   const stream::ListOffset request{.of = partition,

@@ -92,6 +92,8 @@ class VARVE_EXPORT Peers {
   void find_local_start(const stream::TopicPartition& partition,
                         stream::Done<stream::OffsetResult> done);
 
+  // For ReplicatedCoordinator::Ports::find_start.
+  void find_start(const stream::TopicPartition& partition, stream::Done<stream::OffsetResult> done);
   // For CommitMarks::Ports::find_end.
   void find_end(const stream::TopicPartition& partition, stream::Done<stream::OffsetResult> done);
 

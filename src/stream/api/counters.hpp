@@ -60,7 +60,7 @@
   X(group_memory_bytes, "", "Memory of groups and offsets.")                  \
   X(group_memory_max_bytes, "", "The limit of group memory.")                 \
   X(group_refusals, "_total", "Requests refused at a group limit.")           \
-  X(groups_evicted, "_total", "Empty groups evicted.")                        \
+  X(groups_evicted, "_total", "Unused groups evicted.")                       \
   X(offsets_expired, "_total", "Committed offsets that expired.")             \
   X(expiry_delay_seconds, "", "How far expiry is behind the clock.")          \
   X(transactional_ids, "", "Transactional ids.")                              \

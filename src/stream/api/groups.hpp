@@ -184,8 +184,13 @@ struct GroupDescription {
   std::int32_t generation = 0;
   std::vector<MemberDescription> members{};  // empty in ListGroups
   GroupType type = GroupType::classic;       // it is not sent between nodes
+  // Since it last had a member or committed; -1 if that is not known, as for a share group.
+  std::int64_t idle_ms = -1;
 
-  void fields(auto& io) { io(group, error, state, protocol_type, protocol, generation, members); }
+  void fields(auto& io) {
+    io(group, error, state, protocol_type, protocol, generation, members);
+    io.since(6, idle_ms);
+  }
 };
 
 // Ordered by name.
@@ -213,8 +218,8 @@ struct ListGroupPage {
 
 // Explains Errc::policy_violation in the replies that have no message.
 inline constexpr const char* group_limit_advice =
-    "the broker is at groups.groups_max or groups.memory_bytes; delete unused groups, or raise the "
-    "setting that its log names";
+    "the broker is at groups.groups_max or groups.memory_bytes; delete unused groups with 'varve "
+    "group delete --regex PATTERN --idle DURATION', or raise the setting that its log names";
 
 struct DescribeGroup {
   using Reply = GroupDescription;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "stream/backup/broker_directory.hpp"
-#include "stream/group/group_offsets.hpp"
+#include "stream/group/packed_offsets.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "varve/detail/base/try.hpp"
@@ -19,6 +19,14 @@ std::optional<TopicMetadata> topic_in(const KeyValue& entry) {
 // A restored partition may have a lower epoch, and a client would wait for the stored one.
 void clear_leader_epoch(KeyValue& entry) {
   const auto key = GroupKey::decode(entry.key);
+  if (key && key->kind == GroupKey::Kind::packed_offsets) {
+    std::map<TopicPartition, StoredOffset> all;
+    const auto add = [&](const TopicPartition& partition, const StoredOffset& stored) {
+      all.emplace_hint(all.end(), partition, stored)->second.leader_epoch = -1;
+      return true;
+    };
+    if (visit_packed_offsets(*entry.value, add)) entry.value = pack_offsets(all);
+  }
   auto offset = key && key->is_offset() ? StoredOffset::decode(*entry.value) : std::nullopt;
   if (!offset) return;
   offset->leader_epoch = -1;

@@ -21,7 +21,8 @@ struct IdBudgetTerms {
 
 const IdBudgetTerms& terms_of(IdBudget::Kind kind) {
   static constexpr IdBudgetTerms all[] = {
-      {"requests of groups", "groups.groups_max", "groups.memory_bytes", "delete unused groups",
+      {"requests of groups", "groups.groups_max", "groups.memory_bytes",
+       "delete unused groups with 'varve group delete --regex PATTERN --idle DURATION'",
        &Counters::group_refusals},
       {"requests of transactions", "transactions.ids_max", "transactions.memory_bytes",
        "reuse transactional ids", &Counters::transaction_refusals},
@@ -93,6 +94,15 @@ IdBudget::Usage IdBudget::limit() const {
 IdBudget::Usage IdBudget::used() const {
   const std::lock_guard lock(mutex_);
   return used_;
+}
+
+IdBudget::Usage IdBudget::excess() const {
+  const auto beyond = [](std::uint64_t now, std::uint64_t most) {
+    return now - std::min(now, percent_of_limit(most, 60));
+  };
+  const Usage now = used();
+  const Usage most = limit();
+  return {beyond(now.count, most.count), beyond(now.bytes, most.bytes)};
 }
 
 IdBudget::Usage IdBudget::used_by_family(std::string_view name) const {

@@ -24,6 +24,8 @@ class VARVE_EXPORT IdBudget {
   struct Usage {
     std::uint64_t count = 0;
     std::uint64_t bytes = 0;
+
+    bool is_zero() const { return count == 0 && bytes == 0; }
   };
 
  private:
@@ -72,6 +74,8 @@ class VARVE_EXPORT IdBudget {
   void allow_sweep();
 
   Usage used() const;
+  // What is used beyond 60% of the limit. Freeing it keeps the warnings at 70% away.
+  Usage excess() const;
   Usage used_by_family(std::string_view name) const;
   Usage limit() const;
 

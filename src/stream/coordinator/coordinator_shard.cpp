@@ -52,7 +52,8 @@ CoordinatorShard::CoordinatorShard(Context& context, Stores stores, const Ports&
                  return transactions_.owes_offsets(producer, group);
                },
                ports.is_replicated, ports.log_end,
-               [this](const auto& group) { return shares_.contains(group); }}),
+               [this](const auto& group) { return shares_.contains(group); }, ports.may_pack,
+               ports.find_start}),
       shares_(context, stores.groups, stores.producer_ids, group_budget_,
               {ports.topic_id, [this](const auto& group) { return groups_.contains(group); },
                ports.retry_rules, ports.is_replicated}),
@@ -64,8 +65,9 @@ CoordinatorShard::CoordinatorShard(Context& context, Stores stores, const Ports&
              groups_.complete_transaction(group, producer.id, commit, std::move(done));
            },
            /*writes_behind=*/!ports.is_replicated}),
-      offsets_topic_(std::make_shared<OffsetsTopic>(
-          context, stores.producer_ids, [this] { groups_.publish_to(*offsets_topic_); })) {}
+      offsets_topic_(
+          std::make_shared<OffsetsTopic>(context, stores.producer_ids, group_budget_->limit().bytes,
+                                         [this] { groups_.publish_to(*offsets_topic_); })) {}
 
 Result<void> CoordinatorShard::load() {
   VARVE_TRY(producer_ids_.load(context_.options.environment->random()));
@@ -76,6 +78,7 @@ Result<void> CoordinatorShard::load() {
 
 template <class R>
 void CoordinatorShard::serve(Sent<R>& sent) {
+  if (MayAddGroup<R>) groups_.make_room();
   if (MayAddGroup<R> && group_budget_->take_sweep()) evict_groups();
   serve_by(sent, groups_, shares_, transactions_, *offsets_topic_);
 }

@@ -30,6 +30,8 @@ class CoordinatorShard {
     std::function<std::optional<std::int64_t>(const TopicPartition&)> log_end{};
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
     std::function<ShareRetryRules(const std::string&)> retry_rules{};
+    std::function<bool()> may_pack{};
+    std::function<void(const TopicPartition&, Done<OffsetResult>)> find_start{};
   };
 
   CoordinatorShard(Context& context, Stores stores, const Ports& ports);

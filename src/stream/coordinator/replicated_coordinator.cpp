@@ -87,7 +87,9 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
                 .write_marker = std::bind_front(&Session::write_marker, this),
                 .is_replicated = true,
                 .backup = ports.backup,
-                .retry_rules = ports.retry_rules}) {}
+                .retry_rules = ports.retry_rules,
+                .may_pack = ports.may_pack,
+                .find_start = ports.find_start}) {}
 
   CoordinatorShard& shard() { return shard_; }
 

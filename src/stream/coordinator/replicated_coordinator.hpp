@@ -59,6 +59,9 @@ class VARVE_EXPORT ReplicatedCoordinator {
     CommitMarks::Ports marks{};
     // Optional. The ends at which a declared restore has left the partitions.
     std::function<std::vector<RewindOffsets>()> restored_ends{};
+    // Optional. As in GroupCoordinator::Ports.
+    std::function<bool()> may_pack{};
+    std::function<void(const TopicPartition&, Done<OffsetResult>)> find_start{};
   };
 
   ReplicatedCoordinator(Context& context, Ports ports);

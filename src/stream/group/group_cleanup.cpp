@@ -9,12 +9,31 @@ namespace {
 
 std::uint64_t empty_group_memory(const std::string& name) { return 1200 + 3 * name.size(); }
 
+struct OffsetExpiry {
+  explicit OffsetExpiry(const Context& context)
+      : now(context.expiry_ms()), before(now - context.deletion.offset_retention().count()) {}
+
+  // `empty_ms` is when the last member left the group.
+  bool is_due(const StoredOffset& stored, std::int64_t empty_ms) const {
+    return stored.expire_time_ms >= 0 ? stored.expire_time_ms <= now
+                                      : std::max(stored.commit_time_ms, empty_ms) <= before;
+  }
+
+  std::int64_t now;
+  std::int64_t before;
+};
+
 }  // namespace
+
+GroupCoordinator::Entry GroupCoordinator::new_entry(const std::string& group) const {
+  Entry entry{{context_.options.groups, ports_.topic_id, {evicted_generation_}}, {budget_, group}};
+  entry.has_packed_entry = table_.get(packed_key(group)).has_value();
+  return entry;
+}
 
 GroupCoordinator::Iterator GroupCoordinator::add(const std::string& group) {
   if (const auto found = entries_.find(group); found != entries_.end()) return found;
-  Entry entry{{context_.options.groups, ports_.topic_id, {evicted_generation_}}, {budget_, group}};
-  return entries_.emplace(group, std::move(entry)).first;
+  return entries_.emplace(group, new_entry(group)).first;
 }
 
 // Whether the group may grow by `size` bytes. If so, and `entry` is end(), it adds the group.
@@ -47,6 +66,31 @@ void GroupCoordinator::update_charge(Iterator entry) {
                    state.offsets.memory_bytes(name) + state.reserved_bytes);
 }
 
+// Erases an entry that holds nothing any more. Members that are still in the table would return, at
+// a restart, into the next group of this name.
+bool GroupCoordinator::erase(Iterator entry, Deferred& after) {
+  const Entry& state = entry->second;
+  if (!state.group.is_unused() || !state.offsets.empty() || state.offsets.is_writing() ||
+      state.membership_writes != 0 || !state.failed_members.empty())
+    return false;
+  if (state.offsets.has_failed_write()) {  // a rewind must know of it until it is undone
+    write(entry, {{membership_key(entry->first)}}, nullptr, after);
+    return false;
+  }
+  if (state.timer) context_.executor.cancel(*state.timer);
+  Store::Changes changes;
+  if (state.has_packed_entry) changes = delete_single_offsets(entry->first);
+  for (const std::string& key : {membership_key(entry->first), packed_key(entry->first)})
+    if (table_.get(key)) changes.push_back({key});
+  if (!changes.empty()) {
+    table_.enqueue(std::move(changes), nullptr);
+    after.add([this] { table_.kick(); });
+  }
+  publish_group(entry->first, nullptr);
+  entries_.erase(entry);
+  return true;
+}
+
 std::size_t GroupCoordinator::evict() {
   Deferred after;
   const std::lock_guard lock(mutex_);
@@ -69,15 +113,121 @@ Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
   if (consumer != nullptr && !consumer->knows_all_topics()) return {};
   const auto subscribed = state.group.subscribed_topics();
   if (!subscribed) return {};
-  const std::int64_t now = context_.expiry_ms();
-  const std::int64_t before = now - context_.deletion.offset_retention().count();
+  const OffsetExpiry expiry(context_);
   return state.offsets.erase(entry->first, [&](const auto& partition, const auto& stored) {
-    const bool due =
-        stored.expire_time_ms >= 0
-            ? stored.expire_time_ms <= now
-            : stored.commit_time_ms <= before && (!empty || state.group.changed_ms() <= before);
-    return due && !subscribed->contains(partition.topic) && !state.offsets.has_pending(partition);
+    return expiry.is_due(stored, empty ? state.group.changed_ms() : INT64_MIN) &&
+           !subscribed->contains(partition.topic) && !state.offsets.has_pending(partition);
   });
+}
+
+Done<Status> GroupCoordinator::report_expiry(const std::string& group, std::size_t count) {
+  return [this, group, count](const Status& status) {
+    if (!status.ok() || count == 0) return;
+    context_.counters.offsets_expired += count;
+    context_.log(LogLevel::warn, "offsets_expired",
+                 {{"group", group},
+                  {"count", static_cast<std::int64_t>(count)},
+                  {"setting", "groups.offset_retention"}});
+  };
+}
+
+// Deletes the packed groups that keep no offset, and unpacks some of those that lose a part.
+void GroupCoordinator::expire_packed(Deferred& after) {
+  const OffsetExpiry expiry(context_);
+  const bool visits_all = std::exchange(has_dropped_topic_, false);
+  std::size_t unpacked = 0;
+  for (auto next = packed_.begin(); next != packed_.end();) {
+    const auto packed = next++;
+    const Packed& state = packed->second;
+    const bool may_expire = state.first_expiry_ms <= expiry.now ||
+                            std::max(state.first_commit_ms, state.changed_ms) <= expiry.before;
+    if (state.is_deleting || !(may_expire || visits_all)) continue;
+    std::size_t due = 0;
+    std::size_t kept = 0;
+    visit_packed(packed->first, [&](const TopicPartition&, const StoredOffset& stored) {
+      ++(expiry.is_due(stored, state.changed_ms) ? due : kept);
+      return may_expire;
+    });
+    if (kept == 0) {
+      has_dropped_topic_ = has_dropped_topic_ || due == 0;  // in case the write fails
+      delete_packed(packed, report_expiry(packed->first, due), after);
+    } else if (due != 0 && ++unpacked <= unpacked_at_once_max) {
+      unpack(packed);
+    }
+  }
+}
+
+// Near the limit, asks where the partitions of packed groups start, and then evicts.
+void GroupCoordinator::find_starts(Deferred& after) {
+  if (packed_.empty() || !ports_.find_start || budget_->excess().is_zero()) return;
+  const auto starts = std::make_shared<Positions>(greatest_packed_);
+  auto found = [starts, &executor = context_.executor, evict = table_.guard([this, starts] {
+    evict_overtaken(*starts);
+  })](const std::vector<OffsetResult>& results) {
+    auto result = results.begin();
+    for (auto& [key, start] : *starts) {
+      start.offset = result->status.ok() ? result->offset : INT64_MIN;
+      ++result;
+    }
+    executor.post(evict);
+  };
+  after.add([this, starts, found = std::move(found)] {
+    const Gather<OffsetResult> all(starts->size(), found);
+    std::size_t index = 0;
+    for (const auto& [key, start] : *starts)
+      ports_.find_start({start.topic, key.second}, all.slot(index++));
+  });
+}
+
+// An offset at the start stays even if the partition is empty: without it, a consumer that begins
+// at the end would skip the records to come.
+void GroupCoordinator::evict_overtaken(const Positions& starts) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  if (table_.refusal() != Errc::none) return;
+  std::vector<PackedIterator> oldest;
+  for (auto packed = packed_.begin(); packed != packed_.end(); ++packed)
+    if (!packed->second.is_deleting) oldest.push_back(packed);
+  std::ranges::stable_sort(oldest, {}, [](PackedIterator one) { return one->second.used_ms; });
+  IdBudget::Usage excess = budget_->excess();
+  std::vector<PackedIterator> evicted;
+  for (auto next = oldest.begin(); next != oldest.end() && !excess.is_zero(); ++next) {
+    bool is_overtaken = true;
+    visit_packed((*next)->first, [&](const TopicPartition& partition, const StoredOffset& stored) {
+      const auto start = starts.find({stored.topic_id, partition.partition});
+      return is_overtaken = start != starts.end() && stored.offset < start->second.offset;
+    });
+    if (!is_overtaken) continue;
+    evicted.push_back(*next);
+    excess.count -= std::min<std::uint64_t>(excess.count, 1);
+    excess.bytes -= std::min(excess.bytes, (*next)->second.charge.bytes());
+    evicted_generation_ = std::max(evicted_generation_, (*next)->second.generation);
+  }
+  if (evicted.empty()) return;
+  auto report = [this, example = evicted.front()->first](const std::vector<Status>& results) {
+    const std::int64_t count = std::ranges::count_if(results, &Status::ok);
+    if (count == 0) return;
+    context_.counters.groups_evicted += static_cast<std::uint64_t>(count);
+    context_.log(LogLevel::warn, "idle_groups_evicted", {{"count", count}, {"example", example}});
+  };
+  const Gather<Status> deleted(evicted.size(), std::move(report));
+  for (std::size_t i = 0; i < evicted.size(); ++i)
+    delete_packed(evicted[i], deleted.slot(i), after);
+}
+
+void GroupCoordinator::drop_topic(const Uuid& topic_id) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
+    auto changes = entry->second.offsets.drop_topic(entry->first, topic_id);
+    if (!changes.empty()) write(entry, std::move(changes), nullptr, after);
+  }
+  const auto is_dropped = [&](const auto& one) { return one.first.first == topic_id; };
+  if (std::erase_if(greatest_packed_, is_dropped) == 0) return;
+  has_dropped_topic_ = true;
+  if (published_ == nullptr) return;
+  for (const auto& [name, packed] : packed_)
+    publish_deletion(name, table_.get(packed_key(name)).value_or(""), topic_id);
 }
 
 void GroupCoordinator::expire() {
@@ -86,17 +236,11 @@ void GroupCoordinator::expire() {
       std::min<Millis>(context_.deletion.offset_retention(), std::chrono::minutes(10));
   Deferred after;
   const std::lock_guard lock(mutex_);
+  expire_packed(after);
   for (auto next = entries_.begin(); next != entries_.end();) {
     const auto entry = next++;
     if (auto changes = expired_offsets(entry); !changes.empty()) {
-      auto report = [this, group = entry->first, count = changes.size()](const Status& status) {
-        if (!status.ok()) return;
-        context_.counters.offsets_expired += count;
-        context_.log(LogLevel::warn, "offsets_expired",
-                     {{"group", group},
-                      {"count", static_cast<std::int64_t>(count)},
-                      {"setting", "groups.offset_retention"}});
-      };
+      auto report = report_expiry(entry->first, changes.size());
       write(entry, std::move(changes), std::move(report), after);
     }
     recount_members(entry);
@@ -107,6 +251,8 @@ void GroupCoordinator::expire() {
     if (entry->second.group.changed_ms() <= context_.expiry_ms() - linger.count())
       erase(entry, after);
   }
+  pack_unused(after);
+  find_starts(after);
 }
 
 }  // namespace varve::inline v0::stream

@@ -26,40 +26,51 @@ Done<Status> reply_items(ItemErrors result, Done<ItemErrors> done) {
   };
 }
 
-std::string membership_key(const std::string& group) {
-  return GroupKey{GroupKey::Kind::membership, group}.encode();
-}
-
 }  // namespace
+
+// The keys of a group come in the order of their kinds, so single offsets follow the packed ones.
+bool GroupCoordinator::load_entry(const KeyValue& stored, Deferred& after) {
+  const auto key = GroupKey::decode(stored.key);
+  if (!key) return false;
+  if (packed_.contains(key->group)) return true;
+  Entry& entry = add(key->group)->second;
+  const Group::Step step{Clock::now(), after};
+  if (key->kind == GroupKey::Kind::membership) {
+    const std::uint64_t random = context_.options.environment->random();
+    return entry.group.load(*stored.value, ports_.is_replicated, random, step);
+  }
+  if (key->kind == GroupKey::Kind::member)
+    return entry.group.load_member(key->member_id, *stored.value, ports_.is_replicated, step);
+  if (key->kind == GroupKey::Kind::packed_offsets) {
+    return visit_packed_offsets(*stored.value, [&](const auto& partition, const auto& offset) {
+      apply_offset(entry, {GroupKey::Kind::offset, key->group, partition}, offset);
+      return true;
+    });
+  }
+  auto offset = StoredOffset::decode(*stored.value);
+  if (!offset) return false;
+  const bool is_pending = key->kind == GroupKey::Kind::pending_offset;
+  if (is_pending && !ports_.in_transaction(key->producer_id, key->group)) {
+    // It would block the group forever. A failed write can leave it, as can a partial restore.
+    table_.enqueue({{stored.key}}, nullptr);
+    after.add([this, group = key->group] {
+      context_.log(LogLevel::warn, "orphan_offset_deleted", {{"group", group}});
+    });
+  } else if (!apply_offset(entry, *key, std::move(offset)) &&
+             (is_pending || !entry.has_packed_entry)) {
+    table_.enqueue({{stored.key}}, nullptr);
+  }
+  return true;
+}
 
 Result<void> GroupCoordinator::load() {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  for (const KeyValue& stored : table_.scan("")) {
+  const Store::Changes all = table_.scan("");
+  if (!load_packed(all)) return table_.undecodable();
+  for (const KeyValue& stored : all) {
     if (stored.key.starts_with('s')) continue;  // share groups have their own coordinator
-    const auto key = GroupKey::decode(stored.key);
-    if (!key) return table_.undecodable();
-    Entry& entry = add(key->group)->second;
-    const Group::Step step{Clock::now(), after};
-    if (key->kind == GroupKey::Kind::membership) {
-      const std::uint64_t random = context_.options.environment->random();
-      if (!entry.group.load(*stored.value, ports_.is_replicated, random, step))
-        return table_.undecodable();
-    } else if (key->kind == GroupKey::Kind::member) {
-      if (!entry.group.load_member(key->member_id, *stored.value, ports_.is_replicated, step))
-        return table_.undecodable();
-    } else if (!StoredOffset::decode(*stored.value)) {
-      return table_.undecodable();
-    } else if (key->kind == GroupKey::Kind::pending_offset &&
-               !ports_.in_transaction(key->producer_id, key->group)) {
-      // It would block the group forever. A failed write can leave it, as can a partial restore.
-      table_.enqueue({{stored.key}}, nullptr);
-      after.add([this, group = key->group] {
-        context_.log(LogLevel::warn, "orphan_offset_deleted", {{"group", group}});
-      });
-    } else if (!apply_offset(entry, *key, StoredOffset::decode(*stored.value))) {
-      table_.enqueue({{stored.key}}, nullptr);
-    }
+    if (!load_entry(stored, after)) return table_.undecodable();
   }
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
     changed(entry, after);
@@ -185,10 +196,16 @@ void GroupCoordinator::reply_when_stored(Iterator entry, Reply reply, Reply fail
   write(entry, {}, std::move(finish), after);
 }
 
-// The entry is not erased while it has writes.
 void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status> done,
                              Deferred& after, std::uint64_t growth) {
   entry->second.offsets.begin_write(changes);
+  if (entry->second.has_packed_entry) cover_packed_offsets(entry->first, changes);
+  submit(entry, std::move(changes), std::move(done), after, growth);
+}
+
+// It follows GroupOffsets::begin_write(). The entry is not erased while it has writes.
+void GroupCoordinator::submit(Iterator entry, Store::Changes changes, Done<Status> done,
+                              Deferred& after, std::uint64_t growth) {
   entry->second.reserved_bytes += growth;
   update_charge(entry);
   auto apply = [this, entry, growth, done = std::move(done)](Status status) {
@@ -210,7 +227,7 @@ bool GroupCoordinator::apply_offset(Entry& entry, const GroupKey& key,
                                     std::optional<StoredOffset> value) {
   const bool exists = value && ports_.topic_id(key.partition) == value->topic_id;
   publish_offset(key, exists ? &*value : nullptr);
-  entry.offsets.apply(key, exists ? std::move(value) : std::nullopt);
+  entry.apply(key, exists ? std::move(value) : std::nullopt);
   return exists;
 }
 
@@ -246,7 +263,7 @@ void GroupCoordinator::handle(JoinGroup request, Done<JoinResult> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
-  if (const Errc error = check_name(who.group); error != Errc::none) return refuse(error);
+  if (const Errc error = prepare_change(who.group); error != Errc::none) return refuse(error);
   if (who.group.empty()) return refuse(Errc::invalid_group_id);
   if (request.session_timeout < limits.session_timeout_min ||
       request.session_timeout > limits.session_timeout_max)
@@ -311,7 +328,7 @@ void GroupCoordinator::handle(ConsumerHeartbeat request, Done<ConsumerHeartbeatR
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto refuse = [&](Errc error, const char* why) { after.reply(done, {{error, why}}); };
-  if (const Errc error = check_name(who.group); error != Errc::none) return refuse(error, "");
+  if (const Errc error = prepare_change(who.group); error != Errc::none) return refuse(error, "");
   if (is_share_group(who.group))
     return refuse(Errc::group_id_not_found, "this is a share group; use another group id");
   auto entry = entries_.find(who.group);
@@ -328,9 +345,10 @@ ConsumerGroupDescription GroupCoordinator::handle(const DescribeConsumerGroup& r
   const std::lock_guard lock(mutex_);
   if (const Errc error = check_name(request.group); error != Errc::none) return {{error}};
   if (request.group.empty()) return {{Errc::invalid_group_id, "the group id must not be empty"}};
-  const auto entry = entries_.find(request.group);
-  if (entry != entries_.end() && entry->second.group.consumer() != nullptr)
-    return entry->second.group.consumer()->describe();
+  std::optional<Entry> buffer;
+  const Entry* entry = peek(request.group, buffer);
+  if (entry != nullptr && entry->group.consumer() != nullptr)
+    return entry->group.consumer()->describe();
   return {{Errc::group_id_not_found, "no group of the consumer protocol has this id"}};
 }
 
@@ -349,54 +367,55 @@ ItemErrors GroupCoordinator::handle(const LeaveGroup& request) {
   return result;
 }
 
+// By the time that has certainly been reached, because groups are deleted by it.
+std::int64_t GroupCoordinator::idle_since(std::int64_t used_ms) const {
+  return used_ms <= 0 ? -1 : std::max<std::int64_t>(context_.expiry_ms() - used_ms, 0);
+}
+
+GroupDescription GroupCoordinator::describe(const Entries::value_type& entry,
+                                            bool with_members) const {
+  const auto& [name, state] = entry;
+  GroupDescription description = state.group.describe(with_members);
+  description.group = name;
+  description.idle_ms = state.group.is_unused() ? idle_since(state.used_ms()) : 0;
+  return description;
+}
+
 Listing<GroupDescription> GroupCoordinator::handle(const ListGroupPage& request) const {
   Listing<GroupDescription> page;
   const std::lock_guard lock(mutex_);
-  for (auto entry = entries_.lower_bound(request.from);
-       entry != entries_.end() && page.items.size() < ListGroupPage::size; ++entry)
-    page.items.emplace_back(entry->second.group.describe(false)).group = entry->first;
+  auto entry = entries_.lower_bound(request.from);
+  auto packed = packed_.lower_bound(request.from);
+  while (page.items.size() < ListGroupPage::size) {
+    if (entry != entries_.end() && (packed == packed_.end() || entry->first < packed->first))
+      page.items.push_back(describe(*entry++, false));
+    else if (packed != packed_.end())
+      page.items.push_back(describe(*packed++));
+    else
+      break;
+  }
   return page;
 }
 
 GroupDescription GroupCoordinator::handle(const DescribeGroup& request) const {
   const std::lock_guard lock(mutex_);
-  const auto entry = entries_.find(request.group);
-  GroupDescription description;
-  if (entry != entries_.end()) description = entry->second.group.describe(true);
-  description.group = request.group;
+  GroupDescription description{request.group};
+  if (const auto entry = entries_.find(request.group); entry != entries_.end())
+    description = describe(*entry, true);
+  else if (const auto packed = packed_.find(request.group); packed != packed_.end())
+    description = describe(*packed);
   description.error = check_name(request.group);
   return description;
 }
 
 std::size_t GroupCoordinator::size() const {
   const std::lock_guard lock(mutex_);
-  return entries_.size();
+  return entries_.size() + packed_.size();
 }
 
 bool GroupCoordinator::contains(std::string_view group) const {
   const std::lock_guard lock(mutex_);
-  return entries_.contains(group);
-}
-
-// Erases an entry that holds nothing any more. Members that are still in the table would return, at
-// a restart, into the next group of this name.
-bool GroupCoordinator::erase(Iterator entry, Deferred& after) {
-  const Entry& state = entry->second;
-  if (!state.group.is_unused() || !state.offsets.empty() || state.offsets.is_writing() ||
-      state.membership_writes != 0 || !state.failed_members.empty())
-    return false;
-  if (state.offsets.has_failed_write()) {  // a rewind must know of it until it is undone
-    write(entry, {{membership_key(entry->first)}}, nullptr, after);
-    return false;
-  }
-  if (state.timer) context_.executor.cancel(*state.timer);
-  if (std::string key = membership_key(entry->first); table_.get(key)) {
-    table_.enqueue({{std::move(key)}}, nullptr);
-    after.add([this] { table_.kick(); });
-  }
-  publish_group(entry->first, nullptr);
-  entries_.erase(entry);
-  return true;
+  return entries_.contains(group) || packed_.contains(group);
 }
 
 void GroupCoordinator::handle(const DeleteGroup& request, Done<Errc> done) {
@@ -412,6 +431,10 @@ void GroupCoordinator::handle(const DeleteGroup& request, Done<Errc> done) {
     Deferred after;
     const std::lock_guard lock(mutex_);
     if (const Errc error = check_name(group); error != Errc::none) return after.reply(done, error);
+    if (const auto packed = packed_.find(group); packed != packed_.end()) {
+      if (packed->second.is_deleting) return after.reply(done, Errc::coordinator_not_available);
+      return delete_packed(packed, finish, after);
+    }
     const auto entry = entries_.find(group);
     if (entry == entries_.end()) return after.reply(done, Errc::group_id_not_found);
     if (entry->second.group.state() != GroupState::empty || entry->second.offsets.has_pending())
@@ -421,6 +444,10 @@ void GroupCoordinator::handle(const DeleteGroup& request, Done<Errc> done) {
     auto changes =
         entry->second.offsets.erase(group, [](const auto&, const auto&) { return true; });
     changes.push_back({membership_key(group)});
+    if (entry->second.has_packed_entry) {
+      changes.push_back({packed_key(group)});
+      for (KeyValue& single : delete_single_offsets(group)) changes.push_back(std::move(single));
+    }
     write(entry, std::move(changes), finish, after);
   });
 }
@@ -431,7 +458,7 @@ void GroupCoordinator::handle(CommitOffsets request, Done<ItemErrors> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
-  Errc error = check_name(who.group);
+  Errc error = prepare_change(who.group);
   if (error == Errc::none && is_share_group(who.group)) error = Errc::group_id_not_found;
   // Under the lock, so that the transaction cannot end between this check and the write.
   if (error == Errc::none && transactional)
@@ -474,12 +501,13 @@ void GroupCoordinator::handle(FetchOffsets request, Done<FetchOffsetsResult> don
     const std::lock_guard lock(mutex_);
     if (const Errc error = check_name(request.group); error != Errc::none)
       return after.reply(done, request.failed({error}));
-    const auto entry = entries_.find(request.group);
-    if (entry == entries_.end()) return after.reply(done, GroupOffsets().fetch(request));
-    const ConsumerGroup* consumer = entry->second.group.consumer();
+    std::optional<Entry> buffer;
+    const Entry* entry = peek(request.group, buffer);
+    if (entry == nullptr) return after.reply(done, GroupOffsets().fetch(request));
+    const ConsumerGroup* consumer = entry->group.consumer();
     const Errc error = consumer != nullptr ? consumer->check_fetch(request) : Errc::none;
-    after.reply(
-        done, error == Errc::none ? entry->second.offsets.fetch(request) : request.failed({error}));
+    after.reply(done,
+                error == Errc::none ? entry->offsets.fetch(request) : request.failed({error}));
   });
 }
 
@@ -487,7 +515,7 @@ void GroupCoordinator::handle(const DeleteOffsets& request, Done<ItemErrors> don
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
-  if (const Errc error = check_name(request.group); error != Errc::none) return refuse(error);
+  if (const Errc error = prepare_change(request.group); error != Errc::none) return refuse(error);
   const auto entry = entries_.find(request.group);
   if (entry == entries_.end()) return refuse(Errc::group_id_not_found);
   const auto subscribed = entry->second.group.subscribed_topics();
@@ -524,56 +552,6 @@ void GroupCoordinator::complete_transaction(const std::string& group, std::int64
     table_.enqueue({{unused.encode()}}, std::move(done));
     after.add([this] { table_.kick(); });
   });
-}
-
-void GroupCoordinator::handle(const RewindOffsets& request, Done<Errc> done) {
-  rewind(request, [done = std::move(done)](const Status& status) {
-    done(status.ok() ? Errc::none : Errc::coordinator_not_available);
-  });
-}
-
-// A member would keep its position in memory and commit it again, so it has to join anew.
-void GroupCoordinator::rewind(const RewindOffsets& request, Done<Status> done) {
-  Deferred after;
-  const std::lock_guard lock(mutex_);
-  std::vector<std::pair<Iterator, Store::Changes>> affected;
-  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
-    AnyGroup& group = entry->second.group;
-    Store::Changes changes = entry->second.offsets.rewind(entry->first, request);
-    const auto topics =
-        request.loss == RewindOffsets::Loss::certain ? group.subscribed_topics() : std::nullopt;
-    if (changes.empty() && !(topics && topics->contains(request.partition.topic))) continue;
-    group.evict_members({Clock::now(), after});
-    changed(entry, after);
-    if (!changes.empty()) affected.emplace_back(entry, std::move(changes));
-  }
-  if (affected.empty()) return after.reply(done, Status());
-  const Gather<Status> written(affected.size(),
-                               [done](const auto& results) { done(first_failure(results)); });
-  std::size_t index = 0;
-  for (auto& [entry, changes] : affected) {
-    auto report = [this, request, group = entry->first,
-                   slot = written.slot(index++)](Status status) {
-      if (status.ok()) {
-        context_.log(LogLevel::warn, "group_rewound",
-                     {{"group", group},
-                      {"topic", request.partition.topic},
-                      {"partition", std::int64_t{request.partition.partition}},
-                      {"offset", request.end}});
-      }
-      slot(std::move(status));
-    };
-    write(entry, std::move(changes), std::move(report), after);
-  }
-}
-
-void GroupCoordinator::drop_topic(const Uuid& topic_id) {
-  Deferred after;
-  const std::lock_guard lock(mutex_);
-  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
-    auto changes = entry->second.offsets.drop_topic(entry->first, topic_id);
-    if (!changes.empty()) write(entry, std::move(changes), nullptr, after);
-  }
 }
 
 }  // namespace varve::inline v0::stream

@@ -38,11 +38,15 @@ std::optional<GroupKey> GroupKey::decode(std::string_view encoded) {
     key.partition = {in.string(), in.i32()};
   else if (key.kind == Kind::member)
     key.member_id = in.string();
-  else if (key.kind != Kind::membership)
+  else if (key.kind != Kind::membership && key.kind != Kind::packed_offsets)
     in.fail();
   if (key.kind == Kind::pending_offset) key.producer_id = in.i64();
   if (!in.done()) return std::nullopt;
   return key;
+}
+
+std::string GroupKey::offsets_prefix(const std::string& group) {
+  return WireWriter().i8(static_cast<std::int8_t>(Kind::offset)).string(group).take();
 }
 
 std::string StoredOffset::encode() const {

@@ -19,6 +19,7 @@ namespace varve::inline v0::stream {
 struct VARVE_EXPORT GroupKey {
   enum class Kind : std::int8_t {
     membership = 'g',
+    packed_offsets = 'i',
     member = 'm',
     offset = 'o',
     pending_offset = 'p'
@@ -33,7 +34,16 @@ struct VARVE_EXPORT GroupKey {
   bool is_offset() const { return kind == Kind::offset || kind == Kind::pending_offset; }
   std::string encode() const;
   static std::optional<GroupKey> decode(std::string_view key);
+  // Of the group's keys of Kind::offset.
+  static std::string offsets_prefix(const std::string& group);
 };
+
+inline std::string membership_key(const std::string& group) {
+  return GroupKey{GroupKey::Kind::membership, group}.encode();
+}
+inline std::string packed_key(const std::string& group) {
+  return GroupKey{GroupKey::Kind::packed_offsets, group}.encode();
+}
 
 struct VARVE_EXPORT StoredOffset {
   Uuid topic_id{};  // a topic that is created again under its name starts without offsets

@@ -7,13 +7,10 @@
 #include "stream/format/records.hpp"
 
 namespace varve::inline v0::stream {
-namespace {
 
-std::size_t offsets_tombstone_memory(const OffsetsRecord& record) {
-  return 256 + record.key.size();
+std::size_t OffsetsLog::memory_bytes(const OffsetsRecord& record) {
+  return 256 + record.key.size() + (record.value ? record.value->size() : 0);
 }
-
-}  // namespace
 
 bool OffsetsLog::append(OffsetsRecord record) {
   const auto earlier = by_key_.find(record.key);
@@ -22,16 +19,20 @@ bool OffsetsLog::append(OffsetsRecord record) {
   if (is_known) remove(earlier->second);
   const auto& [offset, added] = *records_.emplace_hint(records_.end(), next_++, std::move(record));
   by_key_.emplace(added.key, offset);
-  if (added.value) return true;
-  tombstones_.insert(offset);
-  tombstone_bytes_ += offsets_tombstone_memory(added);
+  bytes_ += memory_bytes(added);
+  if (!added.value) {
+    tombstones_.insert(offset);
+    tombstone_bytes_ += memory_bytes(added);
+  }
   while (tombstone_bytes_ > tombstone_bytes_max) remove(*tombstones_.begin());
+  while (bytes_ > bytes_max_) remove(records_.begin()->first);
   return true;
 }
 
 void OffsetsLog::remove(std::int64_t offset) {
   const auto found = records_.find(offset);
-  if (tombstones_.erase(offset) != 0) tombstone_bytes_ -= offsets_tombstone_memory(found->second);
+  if (tombstones_.erase(offset) != 0) tombstone_bytes_ -= memory_bytes(found->second);
+  bytes_ -= memory_bytes(found->second);
   by_key_.erase(found->second.key);
   records_.erase(found);
 }

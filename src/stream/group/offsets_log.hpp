@@ -16,9 +16,13 @@ class VARVE_EXPORT OffsetsLog {
  public:
   static constexpr std::size_t tombstone_bytes_max = 4u << 20;  // the oldest ones are dropped
 
-  explicit OffsetsLog(std::int64_t first) : next_(first) {}
+  // Beyond `bytes_max` of memory, the oldest records are dropped.
+  explicit OffsetsLog(std::int64_t first, std::uint64_t bytes_max = UINT64_MAX)
+      : bytes_max_(bytes_max), next_(first) {}
   OffsetsLog(const OffsetsLog&) = delete;
   OffsetsLog& operator=(const OffsetsLog&) = delete;
+
+  static std::size_t memory_bytes(const OffsetsRecord& record);
 
   // Returns false for the tombstone of a key without a value, which it ignores.
   bool append(OffsetsRecord record);
@@ -31,6 +35,8 @@ class VARVE_EXPORT OffsetsLog {
   std::int64_t end() const { return records_.empty() ? 0 : next_; }
   void remove(std::int64_t offset);
 
+  const std::uint64_t bytes_max_;
+  std::uint64_t bytes_ = 0;
   std::int64_t next_;
   std::map<std::int64_t, OffsetsRecord> records_;
   std::map<std::string_view, std::int64_t> by_key_;  // the keys are in `records_`

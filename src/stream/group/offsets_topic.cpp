@@ -43,7 +43,7 @@ void OffsetsTopic::finish_opening(const Status& stored, std::int64_t generation)
   Deferred after;
   std::unique_lock lock(mutex_);
   if (stored.ok()) {
-    log_.emplace(generation << offsets_generation_shift);
+    log_.emplace(generation << offsets_generation_shift, bytes_max_);
     lock.unlock();
     subscribe_();
     lock.lock();

@@ -23,8 +23,14 @@ class OffsetsTopic : public std::enable_shared_from_this<OffsetsTopic> {
   static constexpr const char* generation_key = "offsets_topic";
 
   // `subscribe` is called at most once. It appends the current state, and then each change.
-  OffsetsTopic(Context& context, Store& metadata, Task subscribe)
-      : context_(context), metadata_(metadata), subscribe_(std::move(subscribe)) {}
+  // The topic keeps the latest records that fit in `bytes_max` of memory.
+  OffsetsTopic(Context& context, Store& metadata, std::uint64_t bytes_max, Task subscribe)
+      : context_(context),
+        metadata_(metadata),
+        bytes_max_(bytes_max),
+        subscribe_(std::move(subscribe)) {}
+
+  std::uint64_t bytes_max() const { return bytes_max_; }
 
   void handle(FetchOffsetsTopic request, Done<FetchedPartition> done);
   void handle(SeekOffsetsTopic request, Done<OffsetResult> done);
@@ -48,6 +54,7 @@ class OffsetsTopic : public std::enable_shared_from_this<OffsetsTopic> {
 
   Context& context_;
   Store& metadata_;
+  const std::uint64_t bytes_max_;
   const Task subscribe_;
 
   std::mutex mutex_;

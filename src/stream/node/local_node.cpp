@@ -32,7 +32,9 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
                 .write_marker = std::bind_front(&LocalNode::write_marker, this),
                 .log_end = [this](const auto& id) { return log_end(id); },
                 .backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); },
-                .retry_rules = std::bind_front(&LocalNode::retry_rules, this)}) {
+                .retry_rules = std::bind_front(&LocalNode::retry_rules, this),
+                .may_pack = [] { return true; },
+                .find_start = [this](const auto& id, const auto& done) { done(log_start(id)); }}) {
     partition_ports_.flusher = std::make_unique<Flusher>(context_);
     partition_ports_.check_transaction = [this](auto producer, const auto& id) {
       return shard_.transactions().check_write(producer, id);
@@ -180,6 +182,13 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
     const auto partition = catalog_.partition(marker.to);
     if (!partition) return done({});  // the topic was deleted
     partition->write_marker(marker, std::move(done));
+  }
+
+  OffsetResult log_start(const TopicPartition& id) const {
+    const auto partition = catalog_.partition(id);
+    if (!partition) return {unknown_partition(id)};
+    const PartitionView view = partition->view();
+    return {view.status, view.start};
   }
 
   // A partition that was created since the start is empty until it is opened.

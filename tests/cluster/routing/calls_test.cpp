@@ -100,6 +100,12 @@ TEST_CASE("routing: every call of version 1 and its reply keep their encoding",
       kinds.insert(one.call.index());
     }
   }
+  // Level 6 adds a section with each group's idle time, which earlier nodes skip.
+  const std::string idle_time = std::string("\6\0\0\0\x08", 5) + std::string(8, '\xff');
+  for (const char* name : {"describe-group-reply", "list-groups-reply"}) {
+    REQUIRE(samples[name].ends_with(idle_time));
+    samples[name].resize(samples[name].size() - idle_time.size());
+  }
   samples["refusal"] = text(encode_refusal({Errc::invalid_request, "why"}));
   CHECK(kinds.size() == 26);
   check_golden(samples, "calls_v1.txt");

@@ -1,9 +1,12 @@
 // The single node's suites for topics, groups and transactions, in a cluster.
 #include "cluster/test_cluster.hpp"
+#include "cluster/unfinished_upgrade.hpp"
 #include "stream/capacity_suite.hpp"
 #include "stream/cleanup_suite.hpp"
 #include "stream/group_suite.hpp"
 #include "stream/id_limit_suite.hpp"
+#include "stream/idle_group_suite.hpp"
+#include "stream/memory_remedy_suite.hpp"
 #include "stream/search_suite.hpp"
 #include "stream/topic_suite.hpp"
 #include "stream/transaction_suite.hpp"
@@ -36,6 +39,16 @@ struct ClusterRig final : ServiceCalls {
     REQUIRE(ask(ListGroups{}).error == Errc::none);
     const auto at_first = nodes.service(1).direct().ask(ListGroups{});
     asked = at_first.error == Errc::none ? 2 : 1;
+  }
+
+  suite::IdleGroupRig for_idle_groups() {
+    const auto of_coordinator = [this] {
+      BrokerCounters counters;
+      for (std::int32_t id = 1; id <= 3 && counters.groups_max == 0; ++id)
+        counters = nodes.service(id).counters();
+      return counters;
+    };
+    return {*this, *clock, [this] { restart(); }, of_coordinator};
   }
 
   Broker& broker() { return nodes[asked]; }
@@ -123,6 +136,50 @@ TEST_CASE("cluster suite: leaked transactional ids do not stop other clients", "
 TEST_CASE("cluster suite: leaked producers do not stop other clients", "[cluster][suite]") {
   ClusterRig rig(suite::set_id_limits);
   suite::check_leaked_producers(rig, [&] { rig.restart(); });
+}
+
+TEST_CASE("cluster suite: the remedy of each refusal for memory ends it", "[cluster][suite]") {
+  for (const suite::MemoryRefusal& refusal : suite::memory_refusals()) {
+    ClusterRig rig(refusal.limit);
+    suite::check_memory_remedy(refusal, rig, *rig.clock, [&](const auto& change) {
+      for (std::int32_t id = 1; id <= rig.nodes.size(); ++id) {
+        suite::set_quick_expiry(rig.nodes.node(id).broker_options);
+        change(rig.nodes.node(id).broker_options);
+      }
+      rig.restart();
+    });
+  }
+}
+
+TEST_CASE("cluster suite: a packed group looks as before", "[cluster][suite]") {
+  ClusterRig rig(suite::set_quick_expiry);
+  suite::check_packed_group_is_unchanged(rig.for_idle_groups());
+}
+
+TEST_CASE("cluster suite: changes of a packed group outlast a restart", "[cluster][suite]") {
+  ClusterRig rig(suite::set_quick_expiry);
+  suite::check_packed_group_changes(rig.for_idle_groups());
+}
+
+TEST_CASE("cluster suite: a rewind reaches packed groups", "[cluster][suite]") {
+  ClusterRig rig(suite::set_quick_expiry);
+  suite::check_packed_groups_are_rewound(rig.for_idle_groups());
+}
+
+TEST_CASE("cluster suite: groups are packed only at protocol level 6", "[cluster][suite]") {
+  ClusterRig rig(suite::set_quick_expiry);
+  rig.create();
+  cluster::undo_upgrade(rig.nodes, 5);
+  const suite::IdleGroupRig idle = rig.for_idle_groups();
+  REQUIRE(rig.commit({"kept"}, 0) == Errc::none);
+  rig.ask(CommitOffsets{.member = {"empty"}});
+  rig.clock->advance(1h);
+  // The pass that erases the empty group would have packed the other.
+  REQUIRE(comes_true([&] { return suite::group_count(rig) == 1; }));
+  REQUIRE(rig.committed("kept").offset == 0);
+  CHECK(idle.counters().group_memory_bytes > 1200);
+  rig.nodes.start();
+  idle.await_packing();
 }
 
 TEST_CASE("cluster suite: a silent member is removed", "[cluster][suite]") {
