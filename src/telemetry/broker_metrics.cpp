@@ -25,6 +25,11 @@ using detail::PrometheusText;
 
 constexpr std::size_t group_name_bytes_max = 255;
 
+// Such a group has no series for single partitions. A service may leave one behind at each start.
+bool is_long_idle(const stream::GroupDescription& group) {
+  return stream::Millis(group.idle_ms) >= std::chrono::hours(1);
+}
+
 // A metric whose labels come from clients, with a limit on its series.
 class Family {
  public:
@@ -96,6 +101,7 @@ class Scrape {
   struct Group {
     std::string label{};
     std::size_t members = 0;
+    bool is_idle = false;
     std::future<stream::Listing<stream::PartitionLag>> lags{};
   };
 
@@ -114,14 +120,22 @@ class Scrape {
   void ask_groups(stream::Service& service) {
     std::set<std::string> labels;  // a name with invalid UTF-8 can have the label of another
     // Only the coordinator reports groups, and it answers these from memory.
-    for (const stream::GroupDescription& group : service.direct().ask(stream::ListGroups{}).items) {
+    auto all = service.direct().ask(stream::ListGroups{}).items;
+    // A limit then leaves out the groups that were used longest ago.
+    std::ranges::stable_sort(all, {}, [](const stream::GroupDescription& group) {
+      return std::pair(group.state == stream::GroupState::empty, group.idle_ms);
+    });
+    std::size_t idle = 0;
+    for (const stream::GroupDescription& group : all) {
       if (groups_.size() == series_max_ || group.group.size() > group_name_bytes_max ||
+          (is_long_idle(group) && ++idle > series_max_ / 10) ||
           !labels.insert(prometheus_label("group", group.group)).second) {
         truncated_ = true;
         continue;
       }
       groups_.push_back({prometheus_label("group", group.group),
-                         service.direct().ask(stream::DescribeGroup{group.group}).members.size()});
+                         service.direct().ask(stream::DescribeGroup{group.group}).members.size(),
+                         is_long_idle(group)});
       stream::group_lag(service, group.group, completing(groups_.back().lags));
     }
   }
@@ -223,9 +237,9 @@ class Scrape {
         const std::string topic =
             group.label + ',' + prometheus_label("topic", one.partition.topic);
         const std::string labels = with_partition(topic, one.partition.partition);
-        if (one.committed >= 0) committed.add(labels, one.committed);
+        if (one.committed >= 0 && !group.is_idle) committed.add(labels, one.committed);
         if (one.high_watermark < 0) continue;  // offline, so the lag is unknown
-        part_lag.add(labels, one.lag);
+        if (!group.is_idle) part_lag.add(labels, one.lag);
         topic_lags[topic] += one.lag;
       }
       for (const auto& [labels, sum] : topic_lags) lag.add(labels, sum);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "stream/api/service.hpp"
+#include "stream/group_suite.hpp"
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "support/temp_dir.hpp"
@@ -117,6 +118,36 @@ TEST_CASE("monitor: limits the series of topics, partitions and groups", "[telem
   CHECK(occurrences(page, "varve_group_members{") == 2);
   CHECK_THAT(page, Contains("varve_broker_partitions 9\n"));
   CHECK_THAT(page, Contains("varve_metrics_truncated 1\n"));
+}
+
+TEST_CASE("monitor: idle groups do not displace the series of live ones", "[telemetry]") {
+  stream::Rig rig;
+  const auto monitor = Monitor::start(*rig.broker, {.metrics = {20, stream::patience}}).value();
+  rig.create("t", 4);
+  const stream::JoinResult member = stream::suite::join(rig, stream::suite::joining());
+  stream::suite::sync(rig, member);
+  REQUIRE(rig.commit(stream::suite::ref_of(member), 0) == stream::Errc::none);
+  for (int i = 10; i < 40; ++i) {
+    rig.clock->advance(std::chrono::seconds(1));
+    rig.commit({"a" + std::to_string(i)}, 0);
+  }
+  const auto lags = [](const std::string& page, const std::string& group) {
+    return occurrences(page, "varve_group_partition_lag_records{group=\"" + group);
+  };
+  const std::string crowded = monitor->metrics();
+  CHECK(lags(crowded, "g") == 4);
+  CHECK(lags(crowded, "a39") == 4);
+
+  rig.clock->advance(std::chrono::hours(1));
+  rig.commit({"without-members"}, 0);
+  const std::string later = monitor->metrics();
+  CHECK(lags(later, "g") == 4);
+  CHECK(lags(later, "without-members") == 4);
+  CHECK(lags(later, "a") == 0);
+  CHECK(occurrences(later, "varve_group_committed_offset{") == 2);
+  CHECK(occurrences(later, "varve_group_lag_records{group=\"a") == 2);
+  CHECK_THAT(later, Contains(R"(varve_group_lag_records{group="a39",topic="t"})"));
+  CHECK_THAT(later, Contains("varve_metrics_truncated 1\n"));
 }
 
 TEST_CASE("monitor: a stalled partition hides only its own topic", "[telemetry]") {

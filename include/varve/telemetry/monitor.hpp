@@ -23,8 +23,8 @@
 namespace varve::inline v0::telemetry {
 
 struct MetricsOptions {
-  // The most series of each metric that has a topic, partition or group as a label. Those that sort
-  // first are kept. 0 leaves these metrics out.
+  // The most series of each metric that has a topic, partition or group as a label. The topics that
+  // sort first are kept, and the groups that were used last. 0 leaves these metrics out.
   std::size_t series_max = 10'000;
 
   // How long metrics() waits for partitions, which may be recovering or on a stalled disk. After
