@@ -19,4 +19,10 @@ inline std::string missing_offsets(std::int64_t position, std::int64_t start, st
                      std::max(start, position + 1));
 }
 
+// The partition has become shorter after a reader had reached `position`.
+inline std::string lost_offsets(std::int64_t first, std::int64_t position) {
+  return fmt::format("the partition has lost offsets [{}, {}), and new records reuse them", first,
+                     position);
+}
+
 }  // namespace varve::inline v0::common

@@ -5,7 +5,7 @@ if(NOT TARGET varve_auth)
   return() # the module that needs it reports this
 endif()
 
-add_library(varve_gateway OBJECT caller.cpp record_append.cpp topic_rules.cpp)
+add_library(varve_gateway OBJECT caller.cpp read_cursor.cpp record_append.cpp topic_rules.cpp)
 target_link_libraries(varve_gateway PRIVATE varve::stream varve::auth)
 target_include_directories(varve_gateway PRIVATE "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(

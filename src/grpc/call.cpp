@@ -60,18 +60,20 @@ void Call::require_running() {
   if (interrupted_) throw Failure{GRPC_STATUS_CANCELLED, "", "the call was cancelled"};
 }
 
-void Call::fetch(stream::FetchRequest request, std::function<void(stream::FetchedPartition)> next) {
+void Call::fetch(stream::FetchRequest request, std::int32_t epoch,
+                 std::function<void(stream::CheckedFetch)> next) {
   require_running();
   const std::shared_ptr<stream::Service> broker = context.service;
   std::unique_lock lock(fetch_mutex_);
   const std::uint64_t number = ++fetches_;
   lock.unlock();
-  stream::Cancel cancel = broker->fetch(
-      std::move(request),
-      then<stream::FetchResult>([this, next = std::move(next)](stream::FetchResult result) {
-        require_running();
-        next(std::move(result.front()));
-      }));
+  using Checked = std::vector<stream::CheckedFetch>;
+  stream::Cancel cancel =
+      stream::fetch_checked(*broker, std::move(request), {epoch},
+                            then<Checked>([this, next = std::move(next)](Checked result) {
+                              require_running();
+                              next(std::move(result.front()));
+                            }));
   lock.lock();
   if (!interrupted_) {
     // This fetch may have completed, and the next one begun, on another thread.

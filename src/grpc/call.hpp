@@ -15,6 +15,7 @@
 #include "auth/audited_admin.hpp"
 #include "grpc/context.hpp"
 #include "grpc/failure.hpp"
+#include "stream/client/checked_fetch.hpp"
 
 namespace varve::inline v0::grpc {
 
@@ -77,8 +78,9 @@ class Call : public std::enable_shared_from_this<Call> {
   void send(Request asked, std::function<void(typename Request::Reply)> next) {
     service().send(std::move(asked), then(std::move(next)));
   }
-  // Service::fetch() for one partition, which interrupt() cuts short.
-  void fetch(stream::FetchRequest request, std::function<void(stream::FetchedPartition)> next);
+  // fetch_checked() for one partition, which interrupt() cuts short.
+  void fetch(stream::FetchRequest request, std::int32_t epoch,
+             std::function<void(stream::CheckedFetch)> next);
 
   stream::Service& service() const { return *context.service; }
   std::shared_ptr<stream::Service> shared_service() const { return context.service; }

@@ -238,12 +238,12 @@ Result<Page> Client::consume(std::string_view topic, std::uint32_t partition,
   request.set_max_records(clamp_to_int(options.records_max));
   request.set_wait_ms(clamp_to_int(options.wait.count()));
   request.set_read_uncommitted(options.isolation == stream::Isolation::read_uncommitted);
-  request.set_topic_id(to_utf8(options.topic_id));
+  request.set_cursor(to_utf8(options.cursor));
   v1::ConsumeResponse response;
   VARVE_TRY(impl_->call("Consume", request, response, impl_->deadline(), options.wait));
   Page page{.next = offset_from(response.next_offset()),
             .available = {offset_from(response.start_offset()), offset_from(response.end_offset())},
-            .topic_id = response.topic_id()};
+            .cursor = response.cursor()};
   for (const v1::Record& record : response.records()) page.records.push_back(owned_record(record));
   return page;
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "gateway/page_fetches.hpp"
+#include "gateway/read_cursor.hpp"
 #include "grpc/handlers.hpp"
 #include "stream/format/records.hpp"
 #include "varve/v1/broker.pb.h"
@@ -53,11 +54,6 @@ class Reading : public std::enable_shared_from_this<Reading> {
         bytes_max_(limit_of(request_.max_bytes(), page_bytes_max, "max_bytes")),
         follows_(follows) {
     require_partition(*topic_, request_.partition());
-    if (!request_.topic_id().empty() && request_.topic_id() != stream::to_text(topic_->id))
-      throw to_failure({stream::Errc::unknown_topic_id,
-                        "the topic was deleted and created again; read the new one without "
-                        "topic_id and offset"},
-                       "topic_id");
     if (request_.offset() < 0) throw invalid("offset", "must not be negative");
     if (request_.timestamp_ms() < 0) throw invalid("timestamp_ms", "must not be negative");
     if (!v1::Edge_IsValid(request_.edge())) throw invalid("edge", "use EDGE_START or EDGE_END");
@@ -67,6 +63,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
 
   void start() {
     call_.first_topic = topic_->name;
+    if (!request_.cursor().empty()) return resume();
     if (request_.group().empty()) return seek();
     call_.authorize(Operation::describe, ResourceType::group, request_.group(), "group");
     const auto found = [self = shared_from_this()](const stream::FetchOffsetsResult& result) {
@@ -85,6 +82,17 @@ class Reading : public std::enable_shared_from_this<Reading> {
  private:
   using Lookup = stream::ListOffset;
 
+  void resume() {
+    const auto cursor = gateway::ReadCursor::parse(request_.cursor());
+    if (!cursor || cursor->partition != partition_.partition)
+      throw invalid("cursor", "must be the cursor of a response from this partition");
+    if (!cursor->is_of(*topic_))
+      throw to_failure({stream::Errc::unknown_topic_id, gateway::cursor_of_deleted_topic},
+                       "cursor");
+    epoch_ = cursor->epoch;
+    begin_at(cursor->offset);
+  }
+
   void seek() {
     if (request_.has_offset()) return begin_at(request_.offset());
     if (!request_.has_timestamp_ms())
@@ -100,6 +108,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
   void look_up(std::int64_t time, const std::function<void(std::int64_t)>& next) {
     const auto found = [self = shared_from_this(), next](const stream::OffsetResult& result) {
       require_ok(result.status, "topic");
+      self->epoch_ = result.leader_epoch;
       next(result.offset);
     };
     call_.send(stream::ListOffset{partition_, time, isolation_}, found);
@@ -129,19 +138,21 @@ class Reading : public std::enable_shared_from_this<Reading> {
     call_.fetch({.partitions = {{partition_, offset_, fetches_.next_bytes(missing)}},
                  .isolation = isolation_,
                  .wait = wait},
-                [self = shared_from_this()](stream::FetchedPartition fetched) {
-                  self->deliver(std::move(fetched));
+                epoch_, [self = shared_from_this()](stream::CheckedFetch checked) {
+                  self->deliver(std::move(checked));
                 });
   }
 
-  void deliver(stream::FetchedPartition fetched) {
+  void deliver(stream::CheckedFetch checked) {
+    stream::FetchedPartition& fetched = checked.fetched;
     // Both may have changed during the wait.
     if (call_.find_topic(Operation::read, partition_.topic)->id != topic_->id)
       throw to_failure({stream::Errc::unknown_topic_id, "the topic was deleted"}, "topic");
     if (!fetches_.accept(fetched)) return send_page();
     if (fetched.status.code == stream::Errc::offset_out_of_range || fetched.status.damaged)
-      refuse_position(fetched.status);
+      refuse_position(fetched.status, checked.lost_from);
     require_ok(fetched.status, "topic");
+    epoch_ = checked.epoch;
     const bool is_intact = add_records(std::move(fetched));
     if (is_intact && !is_page_full() && offset_ < page_.end_offset() && fetches_.may_continue())
       return fetch(stream::Millis(0));
@@ -149,16 +160,18 @@ class Reading : public std::enable_shared_from_this<Reading> {
   }
 
   // A committed offset takes precedence over the request's, so only a commit can move its reader.
-  [[noreturn]] void refuse_position(stream::Status status) const {
-    status.message +=
-        fmt::format("; to go on, {} {}", at_committed_ ? "call CommitOffsets with" : "read from",
-                    status.damaged ? fmt::format("offset {}", status.damaged->end.value)
-                                   : std::string("an offset that the partition has"));
-    throw to_failure(status, at_committed_ ? "group" : "offset");
+  [[noreturn]] void refuse_position(stream::Status status, std::optional<std::int64_t> next) const {
+    if (status.damaged) next = static_cast<std::int64_t>(status.damaged->end.value);
+    const bool has_cursor = !request_.cursor().empty();
+    status.message += fmt::format(
+        "; to go on, {} {}{}", at_committed_ ? "call CommitOffsets with" : "read from",
+        next ? fmt::format("offset {}", *next) : std::string("an offset that the partition has"),
+        has_cursor ? ", without the cursor" : "");
+    throw to_failure(status, at_committed_ ? "group" : has_cursor ? "cursor" : "offset");
   }
 
   void send_page() {
-    page_.set_topic_id(stream::to_text(topic_->id));
+    page_.set_cursor(gateway::ReadCursor{partition_.partition, offset_, tag_, epoch_}.to_text());
     page_.set_next_offset(offset_);
     const v1::ConsumeResponse page = std::exchange(page_, {});
     // Records in an object store, or after aborted ones, take another fetch.
@@ -198,7 +211,9 @@ class Reading : public std::enable_shared_from_this<Reading> {
   const std::int32_t records_max_;
   const std::int32_t bytes_max_;
   const bool follows_;
+  const std::int64_t tag_ = gateway::tag_of(*topic_);
   std::int64_t offset_ = 0;
+  std::int32_t epoch_ = stream::unknown_epoch;  // of `offset_`
   gateway::PageFetches fetches_{0};
   v1::ConsumeResponse page_;
   std::size_t page_size_ = 0;

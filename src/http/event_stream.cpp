@@ -7,18 +7,19 @@
 #include <nlohmann/json.hpp>
 
 #include "json/json_writer.hpp"
-#include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {
 namespace {
 
 constexpr std::size_t piece_bytes = 16 << 10;
-// With more partitions, an id is much longer than a record, and only a page's last event has one.
-constexpr std::size_t exact_id_partitions_max = 128;
 constexpr std::string_view restart_advice = "start a new stream without Last-Event-ID";
 
 Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
+  if (page.lost_from)
+    return loss_failure(
+        page, cursor.partition,
+        "start a new stream of the partition without Last-Event-ID, and with from=");
   if (page.status.code != stream::Errc::offset_out_of_range) return read_failure(page.status);
   return outside_partition(cursor.next, {cursor.partition, page.start_offset, page.end_offset}, {},
                            restart_advice);
@@ -34,9 +35,12 @@ std::string unverified_event(const stream::TopicMetadata& topic) {
 
 }  // namespace
 
-std::int64_t tag_of(const stream::TopicMetadata& topic) {
-  const std::string id = stream::to_text(topic.id);
-  return static_cast<std::int64_t>(detail::checksum(bytes(id)) >> 11);  // exact in JavaScript
+Failure loss_failure(const Page& page, std::int32_t partition, std::string_view way) {
+  Failure failure(
+      {page.status.code, fmt::format("partition {}: {}", partition, page.status.message)});
+  failure.bounds = {partition, page.start_offset, page.end_offset};
+  failure.advise(fmt::format("to go on, {}{}", way, page.lost_from.value_or(0)));
+  return failure;
 }
 
 std::string failure_event(const Failure& failure) {
@@ -47,7 +51,7 @@ std::string failure_event(const Failure& failure) {
 
 EventStream::EventStream(Context& context, Setup setup)
     : context_(context), setup_(std::move(setup)) {
-  if (setup_.topic_tag && *setup_.topic_tag != tag_of(*setup_.topic))
+  if (setup_.topic_tag && *setup_.topic_tag != gateway::tag_of(*setup_.topic))
     failure_.emplace(404, "unknown_topic", "the topic was deleted and created again")
         .advise(restart_advice);
 }
@@ -86,6 +90,7 @@ std::string EventStream::pull() {
 void EventStream::write_events(std::string& out) {
   Cursor& cursor = setup_.cursors[page_cursor_];
   const std::vector<Page::Entry>& entries = page_->entries;
+  cursor.epoch = page_->epoch;
   out.reserve(std::min(page_->lease.bytes(), piece_bytes + piece_bytes / 16));
   while (entry_ < entries.size()) {
     if (out.size() >= piece_bytes) return;
@@ -128,7 +133,16 @@ void EventStream::write_id(std::string& out, std::string_view suffix) const {
 // A block without data changes where EventSource resumes, but not the ids that its program sees.
 void EventStream::write_tagged_id(std::string& out) const {
   if (!setup_.topic_tag) return;
-  write_id(out, fmt::format(",{}:{}", topic_tag_partition, *setup_.topic_tag));
+  std::string suffix = fmt::format(",{}:{}", topic_tag_partition, *setup_.topic_tag);
+  if (setup_.cursors.size() <= exact_id_partitions_max) {
+    std::int32_t epoch = stream::unknown_epoch;
+    for (const Cursor& cursor : setup_.cursors) {
+      if (std::exchange(epoch, cursor.epoch) == cursor.epoch) continue;
+      json_form::write_integer(suffix, ",", first_epoch_partition + cursor.partition);
+      json_form::write_integer(suffix, ":", std::int64_t{epoch} + 1);
+    }
+  }
+  write_id(out, suffix);
   out += '\n';
 }
 
@@ -166,12 +180,14 @@ void EventStream::request_pages() {
 void EventStream::request_page(std::size_t index) {
   Cursor& cursor = setup_.cursors[index];
   cursor.reading = true;
-  context_.pages->read_shared(
-      setup_.topic->id,
-      {{setup_.topic->name, cursor.partition}, cursor.next, setup_.isolation, !cursor.behind},
-      [weak = weak_from_this(), index](const PagePtr& page) {
-        if (const auto self = weak.lock()) detail::guarded([&] { self->receive(index, page); });
-      });
+  PageRequest request{
+      {setup_.topic->name, cursor.partition}, cursor.next, setup_.isolation, !cursor.behind};
+  request.epoch = cursor.epoch;
+  context_.pages->read_shared(setup_.topic->id, std::move(request),
+                              [weak = weak_from_this(), index](const PagePtr& page) {
+                                if (const auto self = weak.lock())
+                                  detail::guarded([&] { self->receive(index, page); });
+                              });
 }
 
 void EventStream::receive(std::size_t index, const PagePtr& page) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/read_cursor.hpp"
 #include "http/context.hpp"
 #include "http/failure.hpp"
 
@@ -23,7 +24,16 @@ inline constexpr std::string_view ended_id_suffix = ",ended";
 // Offsets repeat in a re-created topic, so the id that EventSource resumes with also has a hash of the
 // topic's id. It has the form of the offset of one more partition.
 inline constexpr std::int64_t topic_tag_partition = INT32_MAX;
-std::int64_t tag_of(const stream::TopicMetadata& topic);
+// They also repeat after a loss, so further numbers follow: this plus a partition, with 1 plus the
+// epoch of that partition and of those up to the next such number.
+inline constexpr std::int64_t first_epoch_partition = topic_tag_partition + 1;
+
+// With more partitions, an id is much longer than a record. Only a page's last event then has one,
+// and it has no epochs, so that it still fits into a header.
+inline constexpr std::size_t exact_id_partitions_max = 128;
+
+// The failure for a page with `lost_from`. `way` is the advice, up to the offset.
+Failure loss_failure(const Page& page, std::int32_t partition, std::string_view way);
 
 inline bool is_temporary(const Failure& failure) {
   return failure.status == 429 || failure.status == 503;
@@ -39,9 +49,10 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
   struct Cursor {
     std::int32_t partition = 0;
     std::int64_t next = 0;
-    bool behind = false;   // there are records to read
-    bool reading = false;  // a page is requested
-    std::int64_t end = 0;  // of the partition, when the request arrived
+    bool behind = false;                         // there are records to read
+    bool reading = false;                        // a page is requested
+    std::int64_t end = 0;                        // of the partition, when the request arrived
+    std::int32_t epoch = stream::unknown_epoch;  // of `next`
   };
   struct Setup {
     auth::Principal principal{};

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "gateway/read_cursor.hpp"
 #include "http/append.hpp"
-#include "http/event_stream.hpp"
 #include "http/message.hpp"
 #include "json/json_writer.hpp"
 #include "stream/admin/topic_replication.hpp"
@@ -50,21 +50,19 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
         start_(fields.integer("start_ts", 0, INT64_MAX).value_or(0)),
         end_(fields.integer("end_ts", start_, INT64_MAX).value_or(INT64_MAX)),
         left_(static_cast<std::size_t>(fields.integer("max", 1, INT32_MAX).value_or(1000))) {
-    if (const auto cursor = fields.text("cursor")) resume_at(*cursor);
+    if (const auto given = fields.text("cursor")) {
+      cursor_ = gateway::ReadCursor::parse(*given);
+      if (!cursor_) throw bad_cursor();
+    }
   }
 
   void start(const stream::TopicMetadata& topic) {
-    if (const auto read = std::exchange(tag_, tag_of(topic)); read && read != tag_)
-      throw Failure(410, "stream_ended",
-                    "the topic was deleted and created again; read the new one without a cursor",
-                    "cursor");
+    if (cursor_ && !cursor_->is_of(topic))
+      throw Failure(410, "stream_ended", gateway::cursor_of_deleted_topic, "cursor");
+    tag_ = gateway::tag_of(topic);
     const auto described = [self = shared_from_this()](Partitions all) {
       self->partitions_ = std::move(all);
-      if (self->has_position_) {
-        if (self->index_ >= self->partitions_.size()) throw bad_cursor();
-        self->check_position(self->partitions_[self->index_]);
-      }
-      self->advance();
+      self->cursor_ ? self->resume_at(*self->cursor_) : self->advance();
     };
     call_.send(stream::DescribePartitions{stream::partitions_of(topic), false}, described);
   }
@@ -76,21 +74,38 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
     return invalid_field("cursor", "must be the cursor of the previous reply");
   }
 
-  // A cursor is PARTITION:OFFSET:TAG. That of a node of release 0.6 has no tag.
-  void resume_at(const std::string& cursor) {
-    std::vector<std::int64_t> numbers;
-    for (const std::string_view part : split_at(cursor, ':'))
-      numbers.push_back(to_integer(part).value_or(-1));
-    if (numbers.size() < 2 || numbers.size() > 3 || std::ranges::min(numbers) < 0)
-      throw bad_cursor();
-    index_ = static_cast<std::size_t>(numbers[0]);
-    offset_ = numbers[1];
-    if (numbers.size() == 3) tag_ = numbers[2];
+  void resume_at(const gateway::ReadCursor& cursor) {
+    index_ = static_cast<std::size_t>(cursor.partition);
+    offset_ = cursor.offset;
     has_position_ = true;
+    if (index_ >= partitions_.size()) throw bad_cursor();
+    require_ok(partitions_[index_].status);
+    const auto found = [self = shared_from_this()](const stream::OffsetResult& epoch_end) {
+      const stream::CheckedFetch checked = stream::check_position(self->offset_, epoch_end);
+      if (checked.lost_from) {
+        Failure failure(checked.fetched.status, "cursor");
+        failure.advise(self->way_to(*checked.lost_from));
+        throw Failure(std::move(failure));
+      }
+      require_ok(checked.fetched.status);
+      self->check_position(self->partitions_[self->index_]);
+      self->advance();
+    };
+    if (cursor.epoch == stream::unknown_epoch) return found({});
+    call_.send(stream::EndOfEpoch{partitions_[index_].id, cursor.epoch}, found);
   }
 
-  std::string cursor_at(std::int64_t offset) const {
-    return fmt::format(R"("{}:{}:{}")", index_, offset, tag_.value_or(0));
+  std::string cursor_at(std::int64_t offset, std::int32_t epoch = stream::unknown_epoch) const {
+    const gateway::ReadCursor cursor{static_cast<std::int64_t>(index_), offset, tag_, epoch};
+    return '"' + cursor.to_text() + '"';
+  }
+
+  // The scan jumps over offsets, so the epoch of its last page may have ended before the position.
+  void finish_with_cursor() {
+    const auto found = [self = shared_from_this()](const stream::OffsetResult& result) {
+      self->finish(self->cursor_at(self->offset_, result.leader_epoch));
+    };
+    call_.send(stream::ListOffset{partitions_[index_].id, stream::ListOffset::earliest}, found);
   }
 
   std::string way_to(std::int64_t offset) const {
@@ -143,7 +158,7 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   }
 
   void read_page() {
-    if (left_ == 0 || line_.size() >= reply_bytes) return finish(cursor_at(offset_));
+    if (left_ == 0 || line_.size() >= reply_bytes) return finish_with_cursor();
     PageRequest request{.from = partitions_[index_].id, .offset = offset_, .records_max = left_};
     request.end = part_end_;
     request.format = [from = start_, to = end_, parser = std::make_shared<json_form::JsonParser>()](
@@ -157,7 +172,7 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
 
   void add(const Page& page) {
     // The messages before a failure are delivered first, and the next request meets it again.
-    if (!page.status.ok() && has_messages_) return finish(cursor_at(offset_));
+    if (!page.status.ok() && has_messages_) return finish_with_cursor();
     if (page.status.code == stream::Errc::offset_out_of_range)
       refuse_position(page.start_offset, page.end_offset);
     if (const auto& damaged = page.status.damaged) {
@@ -189,8 +204,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   std::size_t index_ = 0;
   std::int64_t offset_ = 0;
   std::int64_t part_end_ = 0;
-  std::optional<std::int64_t> tag_;  // see tag_of()
-  bool has_position_ = false;        // `offset_` continues an earlier page of this partition
+  std::optional<gateway::ReadCursor> cursor_;  // of the request
+  std::int64_t tag_ = 0;
+  bool has_position_ = false;  // `offset_` continues an earlier page of this partition
   bool has_messages_ = false;
   std::string line_ = R"({"status":"ok","messages":[)";
 };

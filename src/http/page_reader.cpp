@@ -82,12 +82,14 @@ bool fill_page(Page& page, const PageRequest& request, stream::FetchedPartition 
 }
 
 // The same within the memory that there is.
-bool extend_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
+bool extend_page(Page& page, const PageRequest& request, stream::CheckedFetch checked,
                  const net::MemoryPool& memory) {
+  page.epoch = checked.epoch;
+  page.lost_from = checked.lost_from;
   const std::size_t limit = memory.used() < memory.limit() / 2 ? page_bytes : small_page_bytes;
   bool has_room = false;
   const auto fill = [&] {
-    has_room = fill_page(page, request, std::move(fetched), limit);
+    has_room = fill_page(page, request, std::move(checked.fetched), limit);
     page.text.shrink_to_fit();
     page.lease.add(weight_of(page) - page.lease.bytes());
   };
@@ -123,14 +125,15 @@ PageReader::PageReader(stream::Service& service, std::shared_ptr<net::Mailbox> m
 void PageReader::read(PageRequest request, Done done) {
   auto page = std::make_shared<Page>(memory_);
   page->next_offset = request.offset;
+  page->epoch = request.epoch;
   queue_.push_back(std::make_shared<Read>(Read{std::move(request), std::move(done),
                                                gateway::PageFetches(page_bytes), std::move(page)}));
   resume();
 }
 
 void PageReader::read_shared(const stream::Uuid& topic, PageRequest request, Done done) {
-  const Position position{topic, request.from.partition, request.offset, request.isolation,
-                          request.wait};
+  const Position position{topic,         request.from.partition, request.offset,
+                          request.epoch, request.isolation,      request.wait};
   std::vector<Done>& waiting = shared_[position];
   waiting.push_back(std::move(done));
   if (waiting.size() > 1) return;
@@ -155,33 +158,34 @@ void PageReader::start(const std::shared_ptr<Read>& read) {
   const std::int32_t bytes =
       read->fetches.next_bytes(request.records_max - read->page->entries.size());
   const auto fetched = [this, mailbox = mailbox_, memory = memory_,
-                        read](stream::FetchResult result) {
-    stream::FetchedPartition& one = result.front();
-    if (!is_light(one) || awaits_download(read->request, read->fetches, one))
+                        read](std::vector<stream::CheckedFetch> result) {
+    stream::CheckedFetch& one = result.front();
+    if (!is_light(one.fetched) || awaits_download(read->request, read->fetches, one.fetched))
       return mailbox->post(
           [this, read, one = std::move(one)]() mutable { receive(read, std::move(one)); });
-    const bool has_room = read->fetches.accept(one) &&
+    const bool has_room = read->fetches.accept(one.fetched) &&
                           extend_page(*read->page, read->request, std::move(one), *memory);
     mailbox->post([this, read, has_room] { proceed(read, has_room); });
   };
-  service_.fetch({.partitions = {{request.from, read->page->next_offset, bytes}},
-                  .isolation = request.isolation,
-                  .wait = request.wait ? tail_wait : stream::Millis(0)},
-                 fetched);
+  stream::fetch_checked(service_,
+                        {.partitions = {{request.from, read->page->next_offset, bytes}},
+                         .isolation = request.isolation,
+                         .wait = request.wait ? tail_wait : stream::Millis(0)},
+                        {read->page->epoch}, fetched);
   if (read->counted) ++running_;
 }
 
-void PageReader::receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched) {
+void PageReader::receive(const std::shared_ptr<Read>& read, stream::CheckedFetch checked) {
   // Waiting for a download must not hold up other reads.
-  if (awaits_download(read->request, read->fetches, fetched)) {
+  if (awaits_download(read->request, read->fetches, checked.fetched)) {
     read->request.wait = true;
     read->fetches = gateway::PageFetches(page_bytes);
     return restart(read);
   }
-  if (!read->fetches.accept(fetched)) return finish(*read);
-  worker_.run([this, read, fetched = std::move(fetched)]() mutable {
+  if (!read->fetches.accept(checked.fetched)) return finish(*read);
+  worker_.run([this, read, checked = std::move(checked)]() mutable {
     detail::guarded([&] {
-      const bool has_room = extend_page(*read->page, read->request, std::move(fetched), *memory_);
+      const bool has_room = extend_page(*read->page, read->request, std::move(checked), *memory_);
       mailbox_->post([this, read, has_room] { proceed(read, has_room); });
     });
   });

@@ -8,6 +8,7 @@
 #include <limits>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -17,7 +18,7 @@
 #include "gateway/page_fetches.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
-#include "stream/api/service.hpp"
+#include "stream/client/checked_fetch.hpp"
 
 namespace varve::inline v0::http {
 
@@ -35,7 +36,9 @@ struct Page {
   std::vector<Entry> entries{};
   std::int64_t next_offset = 0;
   std::int64_t start_offset = 0;
-  std::int64_t end_offset = 0;  // of what the isolation level shows
+  std::int64_t end_offset = 0;                 // of what the isolation level shows
+  std::int32_t epoch = stream::unknown_epoch;  // see CheckedFetch
+  std::optional<std::int64_t> lost_from{};
   net::Lease lease;
 };
 using PagePtr = std::shared_ptr<const Page>;
@@ -57,6 +60,7 @@ struct PageRequest {
   std::function<void(std::string& out, const RecordView&, std::int32_t partition)> format =
       format_record;
   std::int64_t end = std::numeric_limits<std::int64_t>::max();  // no record at or after it is read
+  std::int32_t epoch = stream::unknown_epoch;                   // of `offset`
 };
 
 // For the socket thread. Callbacks run there, later, and must not throw.
@@ -87,10 +91,11 @@ class PageReader {
     std::shared_ptr<Page> page;
     bool counted = false;  // in `running_`
   };
-  using Position = std::tuple<stream::Uuid, std::int32_t, std::int64_t, stream::Isolation, bool>;
+  using Position =
+      std::tuple<stream::Uuid, std::int32_t, std::int64_t, std::int32_t, stream::Isolation, bool>;
 
   void start(const std::shared_ptr<Read>& read);
-  void receive(const std::shared_ptr<Read>& read, stream::FetchedPartition fetched);
+  void receive(const std::shared_ptr<Read>& read, stream::CheckedFetch checked);
   void proceed(const std::shared_ptr<Read>& read, bool has_room);
   void restart(const std::shared_ptr<Read>& read);
   void finish(Read& read);

@@ -195,6 +195,8 @@ class BodyReader {
         take_array(format);
       } else if (name == "next_offset" || name == "start_offset" || name == "end_offset") {
         if (!to_integer(take_value(rest_))) throw invalid_field(name, "must be a whole number");
+      } else if (name == "cursor") {
+        if (!take_value(rest_).starts_with('"')) throw invalid_field(name, "must be a string");
       } else {
         throw invalid_field(name, R"(is unknown; send only {"records": [...]})");
       }

@@ -16,7 +16,7 @@ constexpr Route route_table[] = {
     {"POST", "/v1/topics/{topic}/records", "produce_records", produce_records,
      "partition,ack,topic_id"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/records", "read_records", read_records,
-     "from,max,isolation,until,truncate,topic_id"},
+     "from,cursor,max,isolation,until,truncate,topic_id"},
     {"GET", "/v1/topics/{topic}/partitions/{partition}/events", "tail_partition", tail_partition,
      "from,isolation,topic_id,follow"},
     {"GET", "/v1/topics/{topic}/events", "tail_topic", tail_topic,

@@ -70,6 +70,7 @@ set(sources
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp
+    client/checked_fetch.cpp
     client/consumer.cpp
     client/consumer_async.cpp
     client/declared_topics.cpp

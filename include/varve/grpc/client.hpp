@@ -49,16 +49,17 @@ struct ConsumeOptions {
   std::uint32_t records_max = 0;      // 0: the server's limit
   std::chrono::milliseconds wait{0};  // for a first record; at most a minute
   stream::Isolation isolation = stream::Isolation::read_committed;
-  // That of the Page whose `next` is `from`. If the topic was deleted and created again since then,
-  // the read fails with stream::Errc::unknown_topic_id.
-  std::string topic_id{};
+  // That of the previous Page. It replaces `from` and `group`. Unlike an offset, it is refused if
+  // the topic was created again (stream::Errc::unknown_topic_id), or the partition has lost the
+  // records before it (stream::Errc::offset_out_of_range).
+  std::string cursor{};
 };
 
 struct Page {
   std::vector<OwnedRecord> records{};
-  Offset next{};            // where to continue, and what to commit
+  Offset next{};            // after the records; what to commit
   OffsetRange available{};  // in the partition
-  std::string topic_id{};   // for ConsumeOptions
+  std::string cursor{};     // where to continue; see ConsumeOptions
 };
 
 // One thread at a time. Calls wait for the server to be reachable, and all but create_topic() and

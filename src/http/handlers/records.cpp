@@ -21,7 +21,8 @@ namespace {
 using Cursors = std::vector<EventStream::Cursor>;
 
 constexpr std::string_view from_advice =
-    "to go on, read from an offset that the partition has, or with from=start or from=end";
+    "to go on, read without a cursor from an offset that the partition has, or with from=start or "
+    "from=end";
 
 // The parameter `from`.
 struct From {
@@ -158,8 +159,39 @@ std::optional<std::int64_t> topic_tag_for(const Exchange& exchange,
     return found->second;
   const bool is_event_source =
       exchange.request.header("accept").value_or("").find("text/event-stream") != std::string::npos;
-  if (!is_event_source || exchange.topic_id) return std::nullopt;
-  return tag_of(topic);
+  if (!is_event_source) return std::nullopt;
+  return gateway::tag_of(topic);
+}
+
+// See first_epoch_partition.
+std::int32_t epoch_in_id(const std::map<std::int64_t, std::int64_t>& id, std::int32_t partition) {
+  const auto& [number, epoch] = *std::prev(id.upper_bound(first_epoch_partition + partition));
+  if (number < first_epoch_partition || epoch > INT32_MAX) return stream::unknown_epoch;
+  return static_cast<std::int32_t>(epoch - 1);
+}
+
+// Gives each position an epoch, so that the stream can be resumed safely before its first record.
+void look_up_epochs(Exchange& exchange, EventStream::Setup given,
+                    const std::function<void(EventStream::Setup)>& next) {
+  if (!given.topic_tag || given.cursors.size() > exact_id_partitions_max)
+    return next(std::move(given));
+  const auto setup = std::make_shared<EventStream::Setup>(std::move(given));
+  const auto missing = std::make_shared<std::size_t>(1);
+  const auto count_down = [setup, missing, next] {
+    if (--*missing == 0) next(std::move(*setup));
+  };
+  for (EventStream::Cursor& cursor : setup->cursors) {
+    if (cursor.epoch != stream::unknown_epoch) continue;
+    ++*missing;
+    const auto found = [&cursor, count_down](const stream::OffsetResult& result) {
+      cursor.epoch = result.leader_epoch;
+      count_down();
+    };
+    exchange.send(
+        stream::ListOffset{{setup->topic->name, cursor.partition}, stream::ListOffset::earliest},
+        found);
+  }
+  count_down();
 }
 
 // A browser's EventSource drops events that its page does not listen for. Other clients may take
@@ -183,17 +215,23 @@ void tail(Exchange& exchange, bool whole_topic) {
   const From from = parse_from(exchange, "end");
   const bool follow = follows(exchange);
   const auto located = [&exchange, topic, resumed, whole_topic, follow](Cursors cursors) {
-    for (EventStream::Cursor& cursor : cursors)
-      if (const auto found = resumed.find(cursor.partition); found != resumed.end())
-        cursor = {cursor.partition, found->second, follow || found->second != cursor.end};
+    for (EventStream::Cursor& cursor : cursors) {
+      const auto found = resumed.find(cursor.partition);
+      if (found == resumed.end()) continue;
+      cursor = {cursor.partition, found->second, follow || found->second != cursor.end};
+      cursor.epoch = epoch_in_id(resumed, cursor.partition);
+    }
     const bool unverified =
         !resumed.empty() && !resumed.contains(topic_tag_partition) && !exchange.topic_id;
     describe_source(exchange.response_headers, *topic, unverified);
-    exchange.respond(std::make_shared<EventStream>(
-        exchange.context(),
+    look_up_epochs(
+        exchange,
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
                            std::move(cursors), topic_tag_for(exchange, *topic, resumed),
-                           unverified && is_browser_event_source(exchange.request), follow}));
+                           unverified && is_browser_event_source(exchange.request), follow},
+        [&exchange](EventStream::Setup setup) {
+          exchange.respond(std::make_shared<EventStream>(exchange.context(), std::move(setup)));
+        });
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {
@@ -205,20 +243,40 @@ void tail(Exchange& exchange, bool whole_topic) {
   locate(exchange, std::move(partitions), resumed.empty() ? from : From(), located);
 }
 
-void send_page(Exchange& exchange, std::int32_t partition, const Page& page) {
+std::optional<gateway::ReadCursor> given_cursor(const Exchange& exchange,
+                                                const stream::TopicMetadata& topic,
+                                                std::int32_t partition) {
+  const auto text = exchange.parameter("cursor");
+  if (!text || text->empty()) return std::nullopt;
+  const auto cursor = gateway::ReadCursor::parse(*text);
+  if (!cursor || cursor->partition != partition)
+    throw invalid_field("cursor", "must be the cursor of a page of this partition");
+  if (!cursor->is_of(topic))
+    throw Failure(410, "stream_ended", gateway::cursor_of_deleted_topic, "cursor");
+  return cursor;
+}
+
+void send_page(Exchange& exchange, const stream::TopicMetadata& topic, std::int32_t partition,
+               const Page& page) {
+  // The fetch goes by the name.
+  if (const auto now = exchange.catalog().topic(topic.name); now && now->id != topic.id)
+    throw Failure(410, "stream_ended", gateway::cursor_of_deleted_topic);
+  if (page.lost_from)
+    throw loss_failure(page, partition, "read without the cursor, and with from=");
   // Retention may have overtaken the read.
   if (page.status.code == stream::Errc::offset_out_of_range)
     throw outside_partition(page.next_offset, {partition, page.start_offset, page.end_offset},
                             "from", from_advice);
   if (!page.status.ok()) throw read_failure(page.status);
-  constexpr std::size_t envelope_bytes_max = 128;
+  constexpr std::size_t envelope_bytes_max = 192;
   std::string body = R"({"records":[)";
   body.reserve(page.text.size() + envelope_bytes_max);
   append_elements(body, page);
   json_form::write_integer(body, R"(],"next_offset":)", page.next_offset);
   json_form::write_integer(body, R"(,"start_offset":)", page.start_offset);
   json_form::write_integer(body, R"(,"end_offset":)", page.end_offset);
-  body += "}\n";
+  const gateway::ReadCursor cursor{partition, page.next_offset, gateway::tag_of(topic), page.epoch};
+  body.append(R"(,"cursor":")").append(cursor.to_text()) += "\"}\n";
   exchange.respond(Response{200, std::move(body)});
 }
 
@@ -312,16 +370,20 @@ void read_records(Exchange& exchange) {
     };
   }
   const stream::TopicPartition from = request.from;
-  auto located = [&exchange, request = std::move(request)](const Cursors& cursors) mutable {
+  auto located = [&exchange, topic, request = std::move(request)](const Cursors& cursors) mutable {
     request.offset = cursors.front().next;
+    request.epoch = cursors.front().epoch;
     request.end = std::max(request.end, request.offset);
-    auto send = [&exchange, call = exchange.shared_from_this(),
+    auto send = [&exchange, topic, call = exchange.shared_from_this(),
                  partition = request.from.partition](const PagePtr& page) {
-      call->step([&] { send_page(exchange, partition, *page); });
+      call->step([&] { send_page(exchange, *topic, partition, *page); });
     };
     exchange.context().pages->read(std::move(request), std::move(send));
   };
-  locate(exchange, {from}, parse_from(exchange, "start"), std::move(located));
+  const From start = parse_from(exchange, "start");
+  if (const auto cursor = given_cursor(exchange, *topic, from.partition))
+    return located({{.partition = from.partition, .next = cursor->offset, .epoch = cursor->epoch}});
+  locate(exchange, {from}, start, std::move(located));
 }
 
 void tail_partition(Exchange& exchange) { tail(exchange, false); }

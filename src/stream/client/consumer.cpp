@@ -165,6 +165,7 @@ Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& curs
   const OffsetResult found = cursor.resetting.get();
   if (found.status.ok()) {
     cursor.position = cursor.start = found.offset;
+    cursor.epoch = found.leader_epoch;
     return {};
   }
   cursor.paused_until = Clock::now() + pause_after_error;
@@ -188,7 +189,11 @@ void Consumer::Impl::start_fetch(Millis wait) {
   fetching_.partitions = wanted;
   fetching_.due = Clock::now() + request.wait + remote_fetch_wait;
   fetching_.is_long = !waits_;
-  fetching_.cancel = service_->fetch(std::move(request), wakeup_->complete(fetching_.results));
+  std::vector<std::int32_t> epochs;
+  epochs.reserve(wanted.size());
+  for (const FetchPartition& one : wanted) epochs.push_back(cursors_.at(one.from).epoch);
+  fetching_.cancel =
+      fetch_checked(*service_, std::move(request), epochs, wakeup_->complete(fetching_.results));
 }
 
 void Consumer::Impl::end_long_fetch() {
@@ -211,17 +216,20 @@ void Consumer::Impl::fetch(Clock::time_point deadline) {
 }
 
 void Consumer::Impl::accept_results() {
-  FetchResult results = fetching_.results.get();
+  std::vector<CheckedFetch> results = fetching_.results.get();
   for (std::size_t i = 0; i < results.size(); ++i)
     accept(fetching_.partitions[i], std::move(results[i]));
 }
 
 // Returns the error that next() reports.
 std::optional<Error> Consumer::Impl::note_outcome(const FetchPartition& wanted,
-                                                  const FetchedPartition& result, Cursor& cursor) {
+                                                  const CheckedFetch& checked, Cursor& cursor) {
+  const FetchedPartition& result = checked.fetched;
   Status status = result.status;
   if (status.code == Errc::leader_not_available) return std::nullopt;
-  if (!cursor.is_truncated())
+  if (checked.lost_from)
+    cursor.resume = checked.lost_from;
+  else if (!cursor.is_truncated())
     cursor.resume = resume_point(result, wanted.offset, cursor.sought == wanted.offset);
   if (cursor.is_truncated()) {
     status = {Errc::offset_out_of_range,
@@ -229,6 +237,7 @@ std::optional<Error> Consumer::Impl::note_outcome(const FetchPartition& wanted,
                           *cursor.resume, wanted.offset)};
   } else if (status.ok()) {
     cursor.sought.reset();
+    cursor.epoch = checked.epoch;
     return std::nullopt;
   }
   cursor.paused_until = Clock::now() + pause_after_error;
@@ -238,7 +247,7 @@ std::optional<Error> Consumer::Impl::note_outcome(const FetchPartition& wanted,
   return detail::advised(error, "; to go on without them, seek() to Consumer::resume_points()");
 }
 
-void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition result) {
+void Consumer::Impl::accept(const FetchPartition& wanted, CheckedFetch checked) {
   const auto found = cursors_.find(wanted.from);
   if (found == cursors_.end() || found->second.position != wanted.offset) return;
   Cursor& cursor = found->second;
@@ -246,10 +255,10 @@ void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition resul
     check_at_ = {};
     return;
   }
-  std::optional<Error> error = note_outcome(wanted, result, cursor);
-  if (error || !result.batches.empty())
+  std::optional<Error> error = note_outcome(wanted, checked, cursor);
+  if (error || !checked.fetched.batches.empty())
     fetched_.push_back(
-        {wanted.from, &cursor, {std::move(result), wanted.offset}, std::move(error)});
+        {wanted.from, &cursor, {std::move(checked.fetched), wanted.offset}, std::move(error)});
 }
 
 // This and next() have one result each, which is filled in place. Copies took most of their time.
@@ -317,6 +326,7 @@ Result<void> Consumer::Impl::seek(const Location& to) {
   }
   cursor->second.position = cursor->second.sought =
       static_cast<std::int64_t>(std::min(to.offset, offset_max - 1).value);
+  cursor->second.epoch = unknown_epoch;
   cursor->second.paused_until = {};
   cursor->second.resume.reset();
   cursor->second.resetting = {};
@@ -377,6 +387,7 @@ void Consumer::Impl::rewind() {
   fetched_.clear();
   for (auto& [partition, cursor] : cursors_) {
     cursor.position.reset();
+    cursor.epoch = unknown_epoch;
     cursor.resume.reset();
     cursor.resetting = {};
   }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/client/checked_fetch.hpp"
 #include "stream/client/membership.hpp"
 #include "stream/client/wakeup.hpp"
 #include "stream/format/records.hpp"
@@ -53,6 +54,7 @@ struct Consumer::Impl {
     std::optional<std::int64_t> sought{};    // by seek(), until a fetch has succeeded
     std::optional<std::int64_t> resume{};    // see resume_points()
     std::future<OffsetResult> resetting{};   // the lookup of ConsumerOptions::start
+    std::int32_t epoch = unknown_epoch;      // of `position`
 
     // The partition has ended before the position, so what it gets there later is another history.
     bool is_truncated() const { return resume && resume < position; }
@@ -76,7 +78,7 @@ struct Consumer::Impl {
   // In a cluster, a fetch that waits for a leader goes on across calls.
   struct Fetching {
     std::vector<FetchPartition> partitions{};
-    std::future<FetchResult> results{};
+    std::future<std::vector<CheckedFetch>> results{};
     Cancel cancel{};
     Clock::time_point due{};
     bool is_long = false;  // try_next() has started it, and nothing has cancelled it
@@ -96,9 +98,9 @@ struct Consumer::Impl {
   void fetch(Clock::time_point deadline);
   void end_long_fetch();
   void accept_results();
-  void accept(const FetchPartition& wanted, FetchedPartition result);
+  void accept(const FetchPartition& wanted, CheckedFetch checked);
   static std::optional<Error> note_outcome(const FetchPartition& wanted,
-                                           const FetchedPartition& result, Cursor& cursor);
+                                           const CheckedFetch& checked, Cursor& cursor);
   Result<std::optional<Message>> take();
   Result<std::optional<Message>> fetch_and_take(Millis timeout);
   Result<CommitOffsets> prepare_commit(const TransactionRef& transaction);

@@ -11,6 +11,7 @@
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/partition/write_cache.hpp"
 #include "stream/topic/metadata_format.hpp"
+#include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -79,6 +80,11 @@ Result<void> LocalCatalog::load() {
     install(std::make_shared<const TopicMetadata>(*std::move(topic)), *settings);
   }
   context_.capacity.set_load(partition_count_);
+  if (!Restore::is_due(context_, metadata_)) return {};
+  // Any log of a restored or salvaged directory may be shorter than its readers have seen it.
+  for (const TopicPtr& one : topics())
+    for (std::int32_t i = 0; i < std::ssize(one->partitions); ++i)
+      begin_epoch_at_opening(context_, Partition::folder_name({one->name, i}, one->id));
   return {};
 }
 

@@ -33,10 +33,11 @@ Result<void> LocalPartition::load() {
   VARVE_TRY(open_log(false));
   const std::shared_ptr<PartitionLog> log = state().log();
   const std::string& folder = state().folder();
+  bool had_log = false;
   if (log) {
     VARVE_TRY(log->core().sync());  // after a kill, the last records may be in the page cache only
   } else {
-    VARVE_TRY_ASSIGN(const bool had_log, has_producer_snapshot(*context().volume, folder));
+    VARVE_TRY_ASSIGN(had_log, has_producer_snapshot(*context().volume, folder));
     if (had_log) VARVE_TRY(require_folder(*context().volume, folder));
   }
   VARVE_TRY_ASSIGN(const std::int64_t known_end, state().restore(log.get()));
@@ -53,7 +54,7 @@ Result<void> LocalPartition::load() {
     loss = RewindOffsets::Loss::certain;
     log_cache_loss(end);
   }
-  const EpochHistory epochs = cache()->find_epochs(end);
+  const EpochHistory epochs = cache()->find_epochs(end, known_end > end || had_log);
   if (epochs.current() > 0) state().set_epochs(epochs);
   VARVE_TRY(state().check());
   VARVE_TRY(abort_orphans());

@@ -56,7 +56,8 @@ Status PartitionState::admit_producer(ProducerId producer) const {
 
 PartitionView PartitionState::view(bool whole) const {
   const std::lock_guard lock(mutex_);
-  if (!log_ || (!whole && !status().ok())) return {status()};
+  if (!status().ok() && !(log_ && whole)) return {status()};
+  if (!log_) return {.leader_epoch = leader_epoch_, .epochs = epochs_};
   const std::int64_t deleted = std::min(deleted_below(), high_watermark());
   // Retention may have deleted records that are durable but not published yet.
   const std::int64_t start = std::max(log_->start_offset(), deleted);

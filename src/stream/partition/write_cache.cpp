@@ -20,6 +20,11 @@ constexpr SideFiles cache_marks{"_cached"};
 constexpr Millis idle_margin{3000};
 constexpr Millis flush_delay_max = std::chrono::hours(24);
 
+void warn_of_mark(Context& context, const std::string& folder, const Error& error) {
+  context.log(LogLevel::warn, "write_cache_mark_failed",
+              {{"folder", folder}, {"error", error.message()}});
+}
+
 }  // namespace
 
 std::string CacheMark::encode() const {
@@ -43,6 +48,19 @@ CacheMark CacheMark::decode(std::string_view stored) {
 
 Result<void> remove_cache_mark(Volume& volume, const std::string& folder) {
   return cache_marks.remove(volume, folder);
+}
+
+// find_epochs() moves the start back to the log's end.
+void begin_epoch_at_opening(Context& context, const std::string& folder) {
+  const auto stored = cache_marks.read(*context.volume, folder);
+  if (!stored && !detail::is_missing(stored.error()))
+    return warn_of_mark(context, folder, stored.error());
+  CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
+  std::vector<std::int64_t>& starts = mark.epochs.starts;
+  if (!starts.empty() && starts.back() == INT64_MAX) return;
+  starts.push_back(INT64_MAX);
+  if (const auto marked = cache_marks.store(*context.volume, folder, mark.encode()); !marked)
+    warn_of_mark(context, folder, marked.error());
 }
 
 std::string WriteCache::caching_state() const {
@@ -131,8 +149,14 @@ void WriteCache::review_at(Clock::time_point when) {
 }
 
 // No producer appends before end_loss(), so a crash until then can repeat the epoch.
-EpochHistory WriteCache::find_epochs(std::int64_t end) {
+EpochHistory WriteCache::find_epochs(std::int64_t end, bool was_longer) {
+  const EpochHistory stored = epochs_;
   epochs_.truncate(end);
+  if (was_longer && !is_lost_ && epochs_ == stored) epochs_.starts.push_back(end);
+  if (epochs_ != stored) {
+    may_be_marked_ = true;
+    update_mark();
+  }
   EpochHistory found = epochs_;
   if (is_lost_) found.starts.push_back(end);
   return found;
@@ -156,10 +180,8 @@ bool WriteCache::update_mark() {
                           ? cache_marks.remove(*context_.volume, folder_)
                           : cache_marks.store(*context_.volume, folder_, mark.encode());
   may_be_marked_ = !is_synced || !stored;
-  if (!std::exchange(has_warned_, !stored) && !stored) {
-    context_.log(LogLevel::warn, "write_cache_mark_failed",
-                 {{"folder", folder_}, {"error", stored.error().message()}});
-  }
+  if (!std::exchange(has_warned_, !stored) && !stored)
+    warn_of_mark(context_, folder_, stored.error());
   return stored.has_value();
 }
 

@@ -21,7 +21,7 @@ struct VARVE_EXPORT CacheMark {
 
   std::uint32_t lost_epoch = 0;  // the last of which this replica may have lost entries
   std::string state{synced};     // or "boot " and Volume::boot_id(), while it caches
-  EpochHistory epochs{};         // on a single node, each loss begins one
+  EpochHistory epochs{};         // on a single node, each possible loss begins one
 
   std::string encode() const;
   // What cannot be read counts as a loss.
@@ -30,6 +30,10 @@ struct VARVE_EXPORT CacheMark {
 };
 
 Result<void> remove_cache_mark(Volume& volume, const std::string& folder);
+
+// For a single node's partition that is not open, and may have become shorter: its next opening
+// begins a leader epoch at the end of its log. It blocks, and logs a failure.
+void begin_epoch_at_opening(Context& context, const std::string& folder);
 
 // Const members and the public fields are for any thread. The others are for the partition's strand,
 // and block.
@@ -57,8 +61,9 @@ class WriteCache {
   void review(Log& log);
   // The loss has been repaired or reported.
   void end_loss(std::uint32_t lost_epoch, EpochHistory epochs = {});
-  // Of a single node's log with this end. After a loss, a new epoch begins there.
-  EpochHistory find_epochs(std::int64_t end);
+  // Of a single node's log with this end. After a loss of the cache, or if the log `was_longer`, a
+  // new epoch begins there.
+  EpochHistory find_epochs(std::int64_t end, bool was_longer);
 
   bool is_enabled() const { return is_enabled_; }
   bool has_cached() const { return has_cached_; }

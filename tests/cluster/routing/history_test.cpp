@@ -7,6 +7,7 @@
 
 #include "deployment.hpp"
 #include "stream/base/executor.hpp"
+#include "stream/client/checked_fetch.hpp"
 #include "support/paths.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/log.hpp"
@@ -24,6 +25,29 @@ void recover_lost_partitions(Deployment& at, std::size_t count) {
     if (const auto found = at.nodes.admin().recover_partitions(false)) recovered += found->size();
     return recovered >= count;
   }));
+}
+
+// In a cluster, its only replica must be on node 3.
+void lose_partition(Deployment& at) {
+  const std::filesystem::path folder = at.nodes.node(1).directory / at.folder();
+  if (at.is_cluster()) {
+    at.nodes.settle();
+    at.nodes.wipe(3);
+    at.start();
+    recover_lost_partitions(at, 1);
+  } else {
+    at.nodes.stop(1);
+    std::filesystem::remove_all(folder);
+    std::filesystem::create_directory(folder);
+    at.start();
+  }
+}
+
+CheckedFetch fetch_at(Deployment& at, std::int64_t offset, std::int32_t epoch) {
+  return wait_for<std::vector<CheckedFetch>>([&](const auto& done) {
+           fetch_checked(at.service(), {{{{"t", 0}, offset}}}, {epoch}, done);
+         })
+      .front();
 }
 
 // Node 1 survives with what it had when `meanwhile` began.
@@ -171,18 +195,7 @@ TEST_CASE("history: a group reads all that follows the loss of its partition",
   REQUIRE(at.commit({"absent"}, 5) == Errc::none);
   const MemberRef member = join_alone(at);
   REQUIRE(at.commit(member, 0) == Errc::none);  // its position is 5 too
-  const std::filesystem::path folder = at.nodes.node(1).directory / at.folder();
-  if (at.is_cluster()) {
-    at.nodes.settle();
-    at.nodes.wipe(3);
-    at.start();
-    recover_lost_partitions(at, 1);
-  } else {
-    at.nodes.stop(1);
-    std::filesystem::remove_all(folder);
-    std::filesystem::create_directory(folder);
-    at.start();
-  }
+  lose_partition(at);
   CHECK(at.produce(batch_of(Strings(8, "new"))).base_offset == 0);
   CHECK(at.committed("absent").offset == 0);
   CHECK(at.commit(member, 5) == Errc::unknown_member_id);
@@ -194,6 +207,42 @@ TEST_CASE("history: a group reads all that follows the loss of its partition",
   at.produce(batch_of({"more"}));
   CHECK(at.committed("g").offset == 8);
   CHECK(at.ask(Heartbeat{returned}) == Errc::none);
+}
+
+TEST_CASE("history: a consumer stops where the records that it has read were replaced",
+          "[cluster][history]") {
+  Deployment at(3, 1);
+  at.nodes.admin().reassign("t", 0, {3}).value();
+  at.produce(batch_of(Strings(5, "old")));
+  Consumer consumer = at.nodes[1].consumer({"t"}).value();
+  for (int i = 0; i < 5; ++i) REQUIRE(consumer.next(patience).value().has_value());
+  lose_partition(at);
+  at.produce(batch_of(Strings(8, "new")));
+
+  CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
+  REQUIRE(consumer.resume_points() == std::vector<Location>{{"t", 0, {0}}});
+  consumer.seek(consumer.resume_points().front()).value();
+  CHECK(consumer.next(patience).value().value().record.offset == Offset{0});
+}
+
+TEST_CASE("history: after a restore, only positions after the copy's end are refused",
+          "[cluster][history]") {
+  Deployment at(GENERATE(1, 3));
+  at.produce(batch_of({"kept"}));
+  at.back_up();
+  at.produce(batch_of({"lost"}));
+  const std::int32_t epoch = fetch_at(at, 2, unknown_epoch).epoch;
+  at.restore_files();
+  CHECK(fetch_at(at, 2, epoch).lost_from == 1);
+  at.produce(batch_of(Strings(3, "new")));
+  at.back_up();  // a restart
+
+  const CheckedFetch refused = fetch_at(at, 2, epoch);
+  CHECK(refused.lost_from == 1);
+  CHECK(refused.fetched.batches.empty());
+  const CheckedFetch kept = fetch_at(at, 1, epoch);
+  CHECK(kept.fetched.status.ok());
+  CHECK(fetch_at(at, 2, kept.epoch).fetched.status.ok());
 }
 
 TEST_CASE("history: a forced recovery of the coordinator fences all transactions",

@@ -45,7 +45,7 @@ class Api(GatewayTest):
             self.call("POST", "/v1/topics/t/records", body)
         self.assertEqual(self.values("t"), ['a}"{', "b", None, "c", "d", "e"])
         self.call("POST", "/v1/topics/copy/records", self.page("t")["records"])
-        self.assertEqual(self.page("copy"), self.page("t"))
+        self.assertEqual(self.page("copy") | {"cursor": ""}, self.page("t") | {"cursor": ""})
 
     def test_a_string_ends_at_its_own_quote(self):
         values = ['"}' * (n % 3) + "x" * n + tail for n in range(40)
@@ -115,6 +115,18 @@ class Api(GatewayTest):
             self.assertEqual("".join(self.values("t", "from=" + start)), expected, start)
         page = self.page("t", "from=1&max=2")
         self.assertEqual((page["start_offset"], page["next_offset"], page["end_offset"]), (0, 3, 5))
+
+    def test_a_cursor_is_refused_outside_its_partition(self):
+        self.create("t", 2)
+        self.produce("t", "abc", 0)
+        self.produce("other", "abc")
+        cursor = self.page("t", "max=1")["cursor"]
+        self.assertEqual(self.values("t", f"cursor={cursor}"), ["b", "c"])
+        path = "/v1/topics/{}/partitions/{}/records?cursor={}".format
+        self.refused(410, "stream_ended", "GET", path("other", 0, cursor))
+        self.refused(400, "invalid_request", "GET", path("t", 1, cursor))
+        for bad in ["1", "0:-1", "0:x", "0:1:2:3:4", "0:1:2:2147483648"]:
+            self.refused(400, "invalid_request", "GET", path("t", 0, bad))
 
     def test_an_offset_outside_the_partition_is_refused(self):
         self.produce("t", "abcde")
