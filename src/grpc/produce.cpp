@@ -18,9 +18,6 @@ void check_fields(const v1::ProduceRequest& request) {
   if (request.records().empty() || request.records_size() > request_records_max)
     throw invalid("records", fmt::format("send 1 to {} records", request_records_max));
   if (!v1::Ack_IsValid(request.ack())) throw invalid("ack", "use ACK_DISK or ACK_OS");
-  for (int index = 0; index < request.records_size(); ++index)
-    if (request.records(index).timestamp_ms() < 0)
-      throw invalid(fmt::format("records[{}].timestamp_ms", index), "must not be negative");
   if (!request.has_producer()) return;
   if (!request.has_partition()) throw invalid("partition", "must be set if `producer` is set");
   if (request.producer().producer_id() < 0)

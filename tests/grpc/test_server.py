@@ -101,7 +101,6 @@ class Records(GrpcTest):
                 ("records[9]", {"records": [*good, {"value": b"no key"}]}),
                 ("records[9]", {"records": [*good, {"value": b"no key"}], "partition": 0}),
                 ("records", {"records": [*good, {"key": b"k", "value": bytes(3000)}]}),
-                ("records[9].timestamp_ms", {"records": [*good, {"timestamp_ms": -5}]}),
                 ("partition", {"records": good, "producer": {"producer_id": 1}})]:
             self.assert_status("INVALID_ARGUMENT", field, self.client.Produce, topic=self.topic,
                                **fields)
