@@ -77,7 +77,8 @@ UPWARD_INCLUDES = {
 CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/base/memory_shares.hpp", "src/auth/acl_names.hpp",
                    "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp",
-                   "src/stream/topic/cleanup_policy.hpp", "include/varve/detail/base/dry_run.hpp"}
+                   "src/stream/topic/cleanup_policy.hpp", "include/varve/detail/base/dry_run.hpp",
+                   "src/stream/format/records.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",

@@ -11,6 +11,7 @@ find_package(re2 MODULE REQUIRED)
 add_library(
   varve_cli_client OBJECT
   acl.cpp
+  batch_sender.cpp
   broker_status.cpp
   client.cpp
   connection.cpp
@@ -19,12 +20,15 @@ add_library(
   consume_command.cpp
   damage.cpp
   diagnosis.cpp
+  export_order.cpp
   findings.cpp
   disk.cpp
   group.cpp
   health.cpp
   held_back.cpp
   job_process.cpp
+  leaders.cpp
+  loss_watch.cpp
   offset_queries.cpp
   positions.cpp
   produce.cpp

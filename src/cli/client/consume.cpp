@@ -1,6 +1,7 @@
 #include "consume.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <chrono>
 #include <set>
 #include <thread>
@@ -11,6 +12,7 @@
 #include "common/missing_offsets.hpp"
 #include "damage.hpp"
 #include "held_back.hpp"
+#include "loss_watch.hpp"
 #include "offset_queries.hpp"
 #include "positions.hpp"
 #include "report.hpp"
@@ -36,31 +38,24 @@ constexpr std::size_t topics_per_client_max = 256;
 constexpr std::size_t full_queue_messages = 100'000;
 constexpr std::size_t full_queue_bytes = 65'536'000;
 
-// The result borrows from `message` and `headers`.
-Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers) {
-  const auto field = [](const void* data, std::size_t size) -> std::optional<Bytes> {
-    if (data == nullptr) return std::nullopt;
-    return Bytes(static_cast<const std::byte*>(data), size);
-  };
-  headers.clear();
-  if (rd_kafka_headers_t* list = nullptr;
-      rd_kafka_message_headers(&message, &list) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-    const char* name = nullptr;
-    const void* value = nullptr;
-    std::size_t size = 0;
-    while (rd_kafka_header_get_all(list, headers.size(), &name, &value, &size) ==
-           RD_KAFKA_RESP_ERR_NO_ERROR)
-      headers.push_back({name, field(value, size)});
-  }
-  Record record{field(message.key, message.key_len), field(message.payload, message.len), headers};
-  if (const std::int64_t time = rd_kafka_message_timestamp(&message, nullptr); time != -1)
-    record.timestamp = Timestamp(std::chrono::milliseconds(time));
-  return record;
-}
-
 bool is_missing_topic(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION || code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC ||
          code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+}
+
+// For a command that a message shows in single quotes.
+std::string shell_word(std::string_view name) {
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 ||
+           std::string_view("._-:/@").find(static_cast<char>(c)) != std::string_view::npos;
+  };
+  if (std::ranges::all_of(name, is_plain)) return std::string(name);
+  std::string word = "\"";
+  for (const char c : name) {
+    if (c == '"' || c == '\\' || c == '$' || c == '`') word += '\\';
+    word += c == '!' ? std::string(R"("\!")") : std::string(1, c);
+  }
+  return word + '"';
 }
 
 class TopicReader {
@@ -91,6 +86,7 @@ class TopicReader {
   Result<void> read_until_change(const StopSignals& stop);
   void resume_fetching();
   void check_topics();
+  Result<void> check_losses(std::set<TopicPartition>& refetched);
   Result<void> reopen(const Connection& connection);
   Result<void> handle(const rd_kafka_message_t& message);
   void print(const TopicPartition& id, std::int64_t offset, const Record& record);
@@ -101,6 +97,7 @@ class TopicReader {
   void stop_reading(const TopicPartition& id);
   std::string way_to(const TopicPartition& id, std::int64_t offset) const;
   Result<void> stop_at_missing(const TopicPartition& id, std::int64_t offset);
+  Result<void> stop_at_loss(const TopicPartition& id, const std::string& what, std::int64_t resume);
   void on_rebalance(rd_kafka_topic_partition_list_t* assigned);
   Result<void> commit();
   void close();
@@ -123,6 +120,8 @@ class TopicReader {
   Result<void> positioned_;  // whether the last rebalance has found the group's offsets
   std::vector<std::string> names_;
   std::optional<TopicWatch> watch_;
+  LossWatch losses_;
+  bool has_new_epochs_ = true;  // `losses_` has yet to see those of `watch_`
   bool must_reopen_ = false;
   bool reopened_ = false;
   PartitionOffsets resume_;     // without a group: where to continue after reopen()
@@ -171,6 +170,7 @@ Result<void> TopicReader::start() {
   const auto partitions = client_->partitions(names_, request_.partition);
   if (!partitions) return partitions.error();
   first_partitions_ = *partitions;
+  if (!request_.follow && !in_group()) printer_.keep_order_of_keys(*partitions);
   const Result<PartitionRanges> ranges = ranges_of(*client_, *partitions);
   if (!ranges) return ranges.error();
   if (!request_.follow) until_ = ranges->end;
@@ -189,7 +189,10 @@ Result<void> TopicReader::start() {
       time_range_.emplace(*client_, *from, *from_time, *until_time);
     queue_.reset(rd_kafka_queue_new(client_->handle()));
     assigned_ = true;
-    if (request_.follow) return start_partitions(*from);
+    if (request_.follow) {
+      losses_.begin_at(client_->connection(), *from);
+      return start_partitions(*from);
+    }
     unstarted_ = *from;
     return start_next_topics();
   }
@@ -235,6 +238,7 @@ void TopicReader::on_rebalance(rd_kafka_topic_partition_list_t* assigned) {
     complain("warning: " + committed.error().context());
   uncommitted_.clear();
   active_.clear();
+  losses_.forget_positions();
   assigned_ = assigned != nullptr;
   last_event_ = ConsumeClock::now();
   if (assigned == nullptr) return;
@@ -280,6 +284,7 @@ Result<void> TopicReader::commit() {
 
 void TopicReader::print(const TopicPartition& id, std::int64_t offset, const Record& record) {
   printer_.print(id.topic, id.partition, offset, record);
+  losses_.note(id, offset, record);
 }
 
 Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
@@ -289,6 +294,8 @@ Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
   if (failed || watch_->is_due(topic_check_interval)) check_topics();
   if (waits() && is_missing_topic(message.err)) must_reopen_ = true;
   if (must_reopen_) return {};
+  std::set<TopicPartition> refetched;
+  VARVE_CLI_TRY(check_losses(refetched));
   const bool is_missing = message.err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET &&
                           message.rkt != nullptr && message.offset >= 0;
   if (failed && !is_missing)
@@ -297,6 +304,7 @@ Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
   const auto position = active_.find(id);
   if (position == active_.end()) return {};
   if (is_missing) return stop_at_missing(id, message.offset);
+  if (refetched.contains(id)) return {};
   warned_disconnected_ = false;
   const std::int64_t until = until_.contains(id) ? until_.at(id) : INT64_MAX;
   // At the end, this skips transaction markers, and makes --from end stick for a new group.
@@ -329,11 +337,10 @@ void TopicReader::stop_reading(const TopicPartition& id) {
 // What a user does who accepts that the partition continues at `offset`.
 std::string TopicReader::way_to(const TopicPartition& id, std::int64_t offset) const {
   if (!in_group()) return fmt::format("use --partition {} --from {}", id.partition, offset);
-  return fmt::format("run 'varve group reset {} --topic {} --partition {} --to {}'", request_.group,
-                     id.topic, id.partition, offset);
+  return fmt::format("run 'varve group reset {} --topic {} --partition {} --to {}'",
+                     shell_word(request_.group), id.topic, id.partition, offset);
 }
 
-// No repair brings these records back, so a command that waits for new ones ends too.
 Result<void> TopicReader::stop_at_missing(const TopicPartition& id, std::int64_t offset) {
   const Result<PartitionRanges> ranges = ranges_of(*client_, {{id, 0}});
   if (!ranges) return ranges.error();
@@ -341,13 +348,38 @@ Result<void> TopicReader::stop_at_missing(const TopicPartition& id, std::int64_t
   const std::int64_t end = std::max(start, ranges->end.at(id));
   stop_reading(id);
   if (request_.until && offset < start && until_.contains(id) && offset >= until_.at(id)) return {};
-  const std::string message = fmt::format(
-      "cannot read partition {} of topic '{}': {}; to go on, {}", id.partition, id.topic,
-      common::missing_offsets(offset, start, end), way_to(id, std::clamp(offset, start, end)));
+  return stop_at_loss(id, common::missing_offsets(offset, start, end),
+                      std::clamp(offset, start, end));
+}
+
+// No repair brings these records back, so a command that waits for new ones ends too.
+Result<void> TopicReader::stop_at_loss(const TopicPartition& id, const std::string& what,
+                                       std::int64_t resume) {
+  const std::string message =
+      fmt::format("cannot read partition {} of topic '{}': {}; to go on, {}", id.partition,
+                  id.topic, what, way_to(id, resume));
   output_.flush();
   if (request_.follow) return Error(Errc::corrupt, message);
   complain(message);
   met_loss_ = true;
+  return {};
+}
+
+// After a new epoch has begun, what librdkafka has fetched ahead may be lost, so it fetches it again.
+Result<void> TopicReader::check_losses(std::set<TopicPartition>& refetched) {
+  if (!std::exchange(has_new_epochs_, false)) return {};
+  for (const auto& [id, verdict] : losses_.check(client_->connection(), watch_->epochs())) {
+    if (!active_.contains(id)) continue;
+    if (const auto& first = verdict.lost_from) {
+      uncommitted_.erase(id);
+      stop_reading(id);
+      VARVE_CLI_TRY(stop_at_loss(id, common::lost_offsets(*first, verdict.next), *first));
+      continue;
+    }
+    const Owned<rd_kafka_error_t, rd_kafka_error_destroy> failed(
+        rd_kafka_seek_partitions(client_->handle(), to_kafka({{id, verdict.next}}).get(), 0));
+    if (!failed) refetched.insert(id);
+  }
   return {};
 }
 
@@ -422,6 +454,8 @@ Result<void> TopicReader::between_records(bool idle) {
   if (idle && !warned_disconnected_ && ConsumeClock::now() >= next_stall_check_) check_stalled();
   if (watch_->is_due(std::chrono::seconds(1))) check_topics();
   if (finished() || must_reopen_) return {};
+  std::set<TopicPartition> refetched;
+  VARVE_CLI_TRY(check_losses(refetched));
   const ConsumeClock::time_point now = ConsumeClock::now();
   if (!request_.follow) {
     // A rebalance waits for members that have died, up to their session timeout.
@@ -445,13 +479,18 @@ Result<void> TopicReader::between_records(bool idle) {
 
 bool TopicReader::finished() const {
   // A member without partitions may get some at the next rebalance.
-  return printer_.printed() == request_.max || (assigned_ && active_.empty() && !waits());
+  return printer_.printed() == request_.max || printer_.has_failed() ||
+         (assigned_ && active_.empty() && !waits());
 }
 
 void TopicReader::check_topics() {
+  has_new_epochs_ = true;
   for (const auto& [name, change] : watch_->check()) {
     const auto in_topic = [&topic = name](const auto& entry) { return entry.first.topic == topic; };
-    if (change != TopicWatch::Change::appeared) std::erase_if(uncommitted_, in_topic);
+    if (change != TopicWatch::Change::appeared) {
+      std::erase_if(uncommitted_, in_topic);
+      losses_.forget_topic(name);
+    }
     const bool is_read = !waits() && assigned_ && std::ranges::none_of(active_, in_topic) &&
                          std::ranges::none_of(unstarted_, in_topic);
     if (is_read) continue;
@@ -583,6 +622,8 @@ Exit TopicReader::run(const Connection& connection) {
     return fail_request(connected.error());
   Result<void> done = start();
   if (done) done = read_all(connection);
+  if (Result<void> printed = printer_.finish(); done) done = std::move(printed);
+  output_.flush();
   const bool is_at_end =
       done && !request_.follow && finished() && printer_.printed() != request_.max;
   const Result<void> committed = commit();

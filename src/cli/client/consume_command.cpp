@@ -58,7 +58,10 @@ void add_consume_command(Command& varve) {
   add_print_flags(command, request.output);
   command.footer(
       "POSITION is an offset, start, end, -N for N offsets before the end, or a time such as "
-      "'2024-02-29 12:30' (UTC) or '2h ago'. Records are in order within each partition. A TOPIC "
+      "'2024-02-29 12:30' (UTC) or '2h ago'. Records are in order within each partition. Without "
+      "--follow and --group, --json keeps the order of each key instead, also across partitions, "
+      "and "
+      "for that may read all records before it prints them. A TOPIC "
       "such as '^orders' stands for all topics whose names start that way.");
   on_connection(command, [&request](const Connection& connection) {
     return run_consume(request, connection);

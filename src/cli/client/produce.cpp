@@ -7,12 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "batch_sender.hpp"
 #include "cli/common_flags.hpp"
 #include "cli/record_input.hpp"
 #include "client.hpp"
 #include "commands.hpp"
 #include "positions.hpp"
 #include "report.hpp"
+#include "varve/stream/partitioner.hpp"
 
 namespace varve::cli {
 namespace {
@@ -86,9 +88,18 @@ class TopicWriter {
     std::optional<std::string> outcome{};
   };
 
+  // A record that `sender_` has.
+  struct Batched {
+    Sent* sent = nullptr;
+    std::int32_t partition = 0;
+    std::int32_t index = 0;
+  };
+
   Result<void> connect(const Connection& connection);
   Result<void> send_input(const StopSignals& stop);
   Result<void> send(const Record& given, const RecordSource& input);
+  Result<void> add_to_batches(const Record& record, const RecordSource& input);
+  void send_batches();
   void on_delivery(const rd_kafka_message_t& message);
   void print_delivered(int timeout_ms);
   void give_up() const;
@@ -106,6 +117,9 @@ class TopicWriter {
   std::uint64_t failures_ = 0;
   std::unique_ptr<Client> client_;
   KafkaTopic topic_;
+  std::optional<BatchSender> sender_;  // for the timestamp 0
+  std::vector<Batched> batched_;
+  std::uint32_t partition_count_ = 0;  // without --partition
 };
 
 Result<void> TopicWriter::connect(const Connection& connection) {
@@ -128,7 +142,10 @@ Result<void> TopicWriter::connect(const Connection& connection) {
   if (!client.has_value()) return client.error();
   client_ = *std::move(client);
   topic_.reset(rd_kafka_topic_new(client_->handle(), request_.topic.c_str(), nullptr));
-  VARVE_CLI_TRY(client_->partitions({request_.topic}, request_.partition));
+  const auto partitions = client_->partitions({request_.topic}, request_.partition);
+  if (!partitions) return partitions.error();
+  partition_count_ = static_cast<std::uint32_t>(partitions->size());
+  sender_.emplace(client_->connection(), request_.topic, request_.ack);
   return {};
 }
 
@@ -143,12 +160,46 @@ Error TopicWriter::error_in_line(std::uint64_t line, rd_kafka_resp_err_t code,
                           {{{request_.topic, partition}, INT64_MAX}});
 }
 
+// To keep the order, only one of librdkafka and `sender_` has unacknowledged records at a time.
+Result<void> TopicWriter::add_to_batches(const Record& record, const RecordSource& input) {
+  if (sender_->lacks_room_for(record)) send_batches();
+  while (batched_.empty() && !sent_.empty() && !failure_)
+    print_delivered(sent_.front().outcome ? 0 : 10);
+  if (failure_) return {};
+  if (!request_.partition && std::cmp_greater_equal(input.partition.value_or(0), partition_count_))
+    return error_in_line(input.line, RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION);
+  const std::uint64_t usual = record.key ? stream::partition_for_key(*record.key, partition_count_)
+                                         : input.line / 1000 % partition_count_;
+  const std::int32_t partition =
+      request_.partition.value_or(input.partition.value_or(static_cast<std::int32_t>(usual)));
+  batched_.push_back({&sent_.emplace_back(Sent{input.line, Steady::now()}), partition,
+                      sender_->add(partition, record)});
+  return {};
+}
+
+void TopicWriter::send_batches() {
+  if (batched_.empty()) return;
+  std::map<std::int32_t, std::int64_t> stored;
+  const Result<void> sent = sender_->send(stored);
+  for (const Batched& one : std::exchange(batched_, {})) {
+    if (const auto first = stored.find(one.partition); first != stored.end()) {
+      one.sent->outcome = fmt::format("{}\t{}", one.partition, first->second + one.index);
+      continue;
+    }
+    one.sent->outcome = "-\t-";
+    ++failures_;
+    if (!failure_)
+      failure_ = broker_error(fmt::format("line {}: {}", one.sent->line, sent.error().context()));
+  }
+  progress_at_ = Steady::now();
+}
+
 Result<void> TopicWriter::send(const Record& given, const RecordSource& input) {
   const Record record = with_record_flags(given, request_, headers_);
   const std::int64_t time = record.timestamp.value_or(Timestamp()).time_since_epoch().count();
-  if (record.timestamp && time <= 0)  // librdkafka would replace 0 with the current time
-    return broker_error(
-        fmt::format("line {}: a timestamp must be after 1970-01-01T00:00:00Z", input.line));
+  if (record.timestamp && time == 0) return add_to_batches(record, input);
+  send_batches();
+  if (failure_) return {};
   // An empty span may have a null pointer, which librdkafka takes for an absent field.
   const auto data = [](const std::optional<Bytes>& field) -> void* {
     static char empty = 0;
@@ -241,6 +292,7 @@ Result<void> TopicWriter::send_input(const StopSignals& stop) {
       if (!*next) break;
       VARVE_CLI_TRY(send(record, input_.source()));
     }
+    send_batches();
     print_delivered(0);
   }
   return {};
@@ -251,6 +303,7 @@ Exit TopicWriter::run(const Connection& connection) {
     return fail_request(connected.error());
   const StopSignals stop;
   const Result<void> read = send_input(stop);
+  send_batches();  // those before a bad line
   for (Steady::time_point wanted_at = Steady::now(); !sent_.empty(); print_delivered(100)) {
     if (!stop.requested()) wanted_at = Steady::now();
     if (Steady::now() - wanted_at > connection.timeout) give_up();

@@ -2,13 +2,17 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cli/command_line.hpp"
 #include "cli/record_output.hpp"
 #include "cli/terminal.hpp"
+#include "export_order.hpp"
 #include "record_format.hpp"
 
 namespace varve::cli {
@@ -17,6 +21,9 @@ struct PrintOptions {
   OutputFormat lines{};
   std::optional<RecordFormat> format{};
 };
+
+// The result borrows from `message` and `headers`.
+Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers);
 
 // --json, --keys and --format.
 void add_print_flags(Command& command, PrintOptions& options);
@@ -30,12 +37,21 @@ class RecordPrinter {
              const Record& record);
   std::uint64_t printed() const { return printed_; }
 
+  // For a read that ends. From the first record with a key in a topic with several of these
+  // partitions, JSON waits for finish(). See ExportOrder.
+  void keep_order_of_keys(const PartitionOffsets& partitions);
+  bool has_failed() const { return !held_all_; }
+  Result<void> finish();
+
  private:
   const PrintOptions& options_;
   Output& output_;
   bool terminal_;
   std::string text_;
   std::uint64_t printed_ = 0;
+  std::set<std::string, std::less<>> split_topics_;
+  ExportOrder held_;
+  Result<void> held_all_;
 };
 
 }  // namespace varve::cli

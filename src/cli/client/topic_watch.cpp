@@ -46,6 +46,7 @@ TopicWatch::Changes TopicWatch::check() {
   // Reading gets most of the time.
   rested_ = now + 4 * std::min<std::chrono::nanoseconds>(now - began, connection_.timeout);
   if (!response) return {};
+  epochs_.clear();
   Changes changes;
   std::set<std::string> listed;
   for (const auto& topic : response->topics) {
@@ -53,6 +54,7 @@ TopicWatch::Changes TopicWatch::check() {
     if (topic.error == wire::Code::unknown_topic_or_partition || (more_ && !more_(name))) continue;
     listed.insert(name);
     if (topic.error != wire::Code::none) continue;
+    for (const auto& one : topic.partitions) epochs_[{name, one.index}] = one.leader_epoch;
     Watched& watched = topics_[name];
     if (!std::exchange(watched.exists, true)) changes[name] = Change::appeared;
     if (topic.id != wire::Uuid{} && watched.ids.insert(topic.id).second && watched.ids.size() > 1)

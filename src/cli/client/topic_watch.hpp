@@ -19,6 +19,7 @@ class TopicWatch {
  public:
   enum class Change { appeared, deleted, recreated };
   using Changes = std::map<std::string, Change>;
+  using Epochs = std::map<TopicPartition, std::int32_t>;
 
   // `names` are taken to exist. If `more` is set, the topics that it accepts are watched too.
   TopicWatch(Connection connection, const std::vector<std::string>& names, TopicFilter more);
@@ -30,6 +31,8 @@ class TopicWatch {
   bool is_due(std::chrono::milliseconds interval) const;
 
   std::vector<std::string> existing() const;
+  // The leader epochs that the last successful check() has found.
+  const Epochs& epochs() const { return epochs_; }
 
  private:
   struct Watched {
@@ -42,6 +45,7 @@ class TopicWatch {
   Connection connection_;
   TopicFilter more_;
   std::map<std::string, Watched> topics_;
+  Epochs epochs_;
   std::unique_ptr<WireClient> client_;
   std::chrono::steady_clock::time_point rested_;
 };
