@@ -1,12 +1,14 @@
 """The broker and the topic behind a cell. Cells share a broker, and each has a topic of its own."""
 
 import atexit
+import contextlib
 import http.client
 import importlib.util
 import itertools
 import json
 import os
 import select
+import socket
 import subprocess
 import tempfile
 from pathlib import Path
@@ -57,6 +59,19 @@ class Broker:
                                    text=True)
         self.kafka, self.http, self.json_tcp, self.grpc = self._answer().split()
         self.addresses = {"grpc": self.grpc}
+
+    @contextlib.contextmanager
+    def stopped(self):
+        """The broker is closed meanwhile. Its process, its Consumer and its ports stay."""
+        addresses = self.kafka, self.http, self.json_tcp, self.grpc
+        self.do("close")
+        with contextlib.ExitStack() as reserved:
+            for host, port in (address.split(":") for address in addresses):
+                holder = reserved.enter_context(socket.socket())
+                holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                holder.bind((host, int(port)))
+            yield
+            self.do("start", *addresses)
 
     def kill(self):
         with self.process:

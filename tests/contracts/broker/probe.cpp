@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <future>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -29,11 +30,11 @@ namespace {
 using namespace std::chrono_literals;
 
 struct Gateways {
-  explicit Gateways(stream::Broker& broker)
-      : kafka_server(kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value()),
-        http_server(http::Server::start(broker, {.listen = "127.0.0.1:0"}).value()),
-        json_server(http::JsonServer::start(broker, {.listen = "127.0.0.1:0"}).value()),
-        grpc_server(grpc::Server::start(broker, {.listen = "127.0.0.1:0"}).value()) {}
+  Gateways(stream::Broker& broker, std::istream& addresses)
+      : kafka_server(kafka::Server::start(broker, {.listen = take_word(addresses)}).value()),
+        http_server(http::Server::start(broker, {.listen = take_word(addresses)}).value()),
+        json_server(http::JsonServer::start(broker, {.listen = take_word(addresses)}).value()),
+        grpc_server(grpc::Server::start(broker, {.listen = take_word(addresses)}).value()) {}
 
   kafka::Server kafka_server;
   http::Server http_server;
@@ -58,8 +59,10 @@ Result<stream::Broker> open_broker(const char* directory, const char* gate) {
 
 class Probe {
  public:
-  explicit Probe(stream::Broker broker)
-      : broker_(std::move(broker)), gateways_(std::in_place, broker_) {
+  Probe(const char* directory, const char* gate)
+      : directory_(directory), broker_(open_broker(directory, gate).value()) {
+    std::istringstream any_ports("127.0.0.1:0 127.0.0.1:0 127.0.0.1:0 127.0.0.1:0");
+    gateways_.emplace(broker_, any_ports);
     std::cout << gateways_->kafka_server.address() << ' ' << gateways_->http_server.address() << ' '
               << gateways_->json_server.address() << ' ' << gateways_->grpc_server.address()
               << std::endl;
@@ -71,6 +74,9 @@ class Probe {
     if (verb == "close") {
       gateways_.reset();
       broker_.close().value();
+    } else if (verb == "start") {  // after "close", with the four addresses
+      broker_ = open_broker(directory_, nullptr).value();
+      gateways_.emplace(broker_, words);
     } else if (verb == "produce") {
       stream::Producer producer = broker_.producer().value();
       if (!produce(producer, words)) return "error it does not compile";
@@ -100,6 +106,7 @@ class Probe {
   std::string use(stream::Consumer& consumer, const std::string& verb, std::istream& words) const {
     if (verb == "next") return describe(consumer.next(20ms));
     if (verb == "try_next") return describe(consumer.try_next());
+    if (verb == "watch") return describe(next_when_ready(consumer));
     if (verb == "next_in_child") return next_in_child(consumer);
     if (verb == "seek") {
       consumer.seek({topic_, 0, {std::stoull(take_word(words))}}).value();
@@ -113,6 +120,15 @@ class Probe {
     return "ok";
   }
 
+  static Result<std::optional<stream::Message>> next_when_ready(stream::Consumer& consumer) {
+    for (;;) {
+      if (auto next = consumer.try_next(); !next.has_value() || *next) return next;
+      const auto ready = std::make_shared<std::promise<void>>();
+      const Watch watch = consumer.watch([ready](const auto&) { ready->set_value(); }).value();
+      ready->get_future().wait();
+    }
+  }
+
   // The child writes the line, and the parent ends it.
   static std::string next_in_child(stream::Consumer& consumer) {
     const pid_t child = ::fork();
@@ -124,6 +140,7 @@ class Probe {
     return {};
   }
 
+  const char* directory_;
   stream::Broker broker_;
   std::optional<Gateways> gateways_;
   std::optional<stream::Consumer> consumer_;
@@ -135,7 +152,7 @@ class Probe {
 
 int main(int argc, char** argv) try {
   if (argc < 2) return 2;
-  varve::test::Probe probe(varve::test::open_broker(argv[1], argv[2]).value());
+  varve::test::Probe probe(argv[1], argv[2]);
   for (std::string line; std::getline(std::cin, line);)
     std::cout << probe.answer(line) << std::endl;
   return 0;

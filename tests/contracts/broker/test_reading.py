@@ -5,6 +5,7 @@ import http.client
 import json
 import re
 import shlex
+import signal
 import socket
 import subprocess
 import time
@@ -15,11 +16,34 @@ import grpc
 import varve_grpc
 from broker import ENVIRONMENT
 from table import table
-from topic_reader import (ANY_READER, NOTHING, RECORD, REMOTE, WITHOUT_GROUP, PageReader,
-                          StreamReader, TopicReader, rows)
+from topic_reader import (NOTHING, ONE_POSITION, RECORD, REMOTE, PageReader, StreamReader,
+                          TopicReader, rows)
 from varve_server import TIMEOUT, start_child
 
 ERROR = rows.ERROR
+
+
+def suffix_truncated(case, adapter):
+    """Also, the reader can go on as the error says, and then misses none of the new records."""
+    rows.suffix_truncated(case, adapter)
+    if "old" in adapter.last_read:
+        adapter.accept_truncation()
+        rows.check_caught_up(case, adapter, adapter.read(rows.ALL),
+                             rows.values(0, 20) + rows.values(20, rows.RECORDS + 50, "new"))
+
+
+class WithCursor:
+    """It sends back the last cursor that it has got, which comes before its starting point."""
+
+    cursor = None
+
+    def reopen(self, start=None):
+        super().reopen()
+        self.position = self.position if start is None else start
+
+    def move_to(self, offset):
+        super().move_to(offset)
+        self.cursor = None
 
 
 class InGroup:
@@ -29,10 +53,14 @@ class InGroup:
     stores_position = True
     from_end = False
 
+    @property
+    def group(self):
+        return f'{self.topic.name} "group"'  # a suggested command must quote it
+
     def open(self, start=None):
         if start is not None:
             committer = confluent_kafka.Consumer({"bootstrap.servers": self.broker.kafka,
-                                                  "group.id": self.topic.name})
+                                                  "group.id": self.group})
             committer.commit(offsets=[confluent_kafka.TopicPartition(self.topic.name, 0, start)],
                              asynchronous=False)
             committer.close()
@@ -44,7 +72,7 @@ class InGroup:
 
 
 class Consumer(TopicReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | rows.IN_FOREGROUND
+    not_applicable = ONE_POSITION | rows.IN_FOREGROUND
     call = "next"
 
     def open(self, start=None):
@@ -72,13 +100,28 @@ class Consumer(TopicReader):
         self.case.assertIn("resume_points()", self.error)
         self.broker.do("resume")
 
+    def truncate(self, offset):
+        super().truncate(offset)
+        self.is_closed = True
+
+    def accept_truncation(self):
+        """Salvage needs a closed broker, whose consumers fail. A group has been moved back."""
+        self.case.assertIn("closed", self.error)
+        self.position, self.is_closed = None, False
+        self.connect()
+
     def read_in_child(self):
         kind, _, text = self.broker.ask("next_in_child").partition(" ")
         return rows.Read([text] if kind == RECORD else [], kind, text)
 
 
 class ConsumerInEventLoop(Consumer):
+    not_applicable = ONE_POSITION
     call = "try_next"
+
+    def await_end(self):
+        self.call = "watch"
+        return self.read(rows.ALL)
 
     def poll(self, count):
         if (result := super().poll(count)) == NOTHING:
@@ -87,11 +130,15 @@ class ConsumerInEventLoop(Consumer):
 
 
 class ConsumerInGroup(InGroup, Consumer):
-    not_applicable = ANY_READER | rows.IN_FOREGROUND
+    not_applicable = rows.IN_FOREGROUND
+
+    @property
+    def group(self):
+        return self.topic.name  # the probe takes words
 
     def connect(self):
         self.broker.do("open", self.topic.name, "latest" if self.from_end else "earliest",
-                       self.topic.name)
+                       self.group)
 
     def _read(self, count):
         read = super()._read(count)
@@ -101,11 +148,43 @@ class ConsumerInGroup(InGroup, Consumer):
 
 
 class Consume(PageReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE | rows.IN_FOREGROUND | {
-        "log_replaced": "each run is a new reader; tests/cli replaces a topic during a run"}
+    """Each page is a run. A run without a group knows nothing of the last one, so where the records
+    change, one run waits for the reader of its output meanwhile."""
+
+    not_applicable = ONE_POSITION | REMOTE | rows.IN_FOREGROUND
+    run = None
 
     def flags(self):
         return [] if self.position is None else ["--from", self.position]
+
+    def open(self, start=None):
+        super().open(start)
+        if not self.stores_position and self.situation in ("suffix_truncated", "log_replaced"):
+            # Far fewer of these lines than are left fit into the pipe and the buffers.
+            self.run = self.case.enterContext(start_child(
+                self.broker.command("consume", self.topic.name, "--format", "%v" + " " * 20000 + "\\n"),
+                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT))
+            self.case.addCleanup(self.run.kill)
+
+    @property
+    def bounded(self):
+        return self.run is not None
+
+    def poll(self, count):
+        if not self.run:
+            return super().poll(count)
+        if line := self.run.stdout.readline():
+            self.error = line
+            return (ERROR, line) if line.startswith("varve: ") else (RECORD, line.strip())
+        return rows.END, ""
+
+    def replace(self):
+        super().replace()
+        time.sleep(0.2)  # the run looks for changes only so often
+
+    def accept_truncation(self):
+        self.run = None
+        self.position = 0
 
     def fetch(self, count):
         ran = self.broker.varve("consume", self.topic.name, "--max", count, *self.flags())
@@ -121,10 +200,10 @@ class Consume(PageReader):
 
 
 class ConsumeInGroup(InGroup, Consume):
-    not_applicable = ANY_READER | REMOTE | rows.IN_FOREGROUND
+    not_applicable = REMOTE | rows.IN_FOREGROUND
 
     def flags(self):
-        return ["--group", self.topic.name, "--from", "end" if self.from_end else "start"]
+        return ["--group", self.group, "--from", "end" if self.from_end else "start"]
 
     def move_to(self, offset):
         advice = re.search(r"run 'varve ([^']*)'", self.error)
@@ -135,33 +214,51 @@ class ConsumeInGroup(InGroup, Consume):
 class ConsumeFollowing(StreamReader):
     """It waits for a repair or a restart, and says so on standard error."""
 
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE
+    not_applicable = ONE_POSITION | REMOTE
     flags = Consume.flags
+    reconnects_itself = True
+
+    def truncate(self, offset):
+        """It does not get to see the partition while that is short."""
+        self.process.send_signal(signal.SIGSTOP)
+        super().truncate(offset)
+
+    def read(self, count):
+        if self.arrivals:
+            self.process.send_signal(signal.SIGCONT)
+        return super().read(count)
+
+    def accept_truncation(self):
+        self.case.assertIn("--from 0", self.error)
+        self.move_to(0)
 
     def connect(self):
-        process = start_child(self.broker.command("consume", self.topic.name, "-f", *self.flags()),
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              env=ENVIRONMENT)
+        self.process = process = start_child(
+            self.broker.command("consume", self.topic.name, "-f", *self.flags()),
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT)
+
+        goes_on = "waiting for a new one|reading it from its start"
+        if self.situation == "suffix_truncated":
+            goes_on += "|trying again"
 
         def results():
             with process:
                 for line in process.stdout:
                     if not line.startswith("varve: "):
                         yield RECORD, line.strip()
-                    elif not re.search("waiting for a new one|reading it from its start", line):
+                    elif not re.search(goes_on, line):
                         yield ERROR, line
 
         return results(), process.kill
 
 
-class Http(PageReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE | rows.IN_FOREGROUND
-    topic_id = None
+class Http(WithCursor, PageReader):
+    not_applicable = REMOTE | rows.IN_FOREGROUND
 
     def fetch(self, count):
         query = f"max={count}&from={'start' if self.position is None else self.position}"
-        if self.topic_id:
-            query += f"&topic_id={self.topic_id}"
+        if self.cursor:
+            query += f"&cursor={self.cursor}"
         try:
             response = self.broker.request("GET", f"{self.topic.path}/partitions/0/records?{query}")
         except ConnectionError as error:
@@ -169,7 +266,7 @@ class Http(PageReader):
         if response.status != 200:
             self.error = response.reply["error"]["message"]
             return [(ERROR, self.error)]
-        self.topic_id = response.getheader("Varve-Topic-Id")
+        self.cursor = response.reply["cursor"]
         return [(RECORD, record["value"]) for record in response.reply["records"]]
 
     def move_to(self, offset):
@@ -177,16 +274,31 @@ class Http(PageReader):
         super().move_to(offset)
 
 
-class Events(StreamReader):
+class Events(WithCursor, StreamReader):
     """Only the event `end` ends a stream. EventSource takes a closed connection for an error."""
 
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE
+    not_applicable = REMOTE
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.ids = {}  # after each value
+
+    def poll(self, count):
+        kind, text = super().poll(count)
+        if kind == RECORD:
+            self.cursor = self.ids[text]
+        return kind, text
+
+    def accept_truncation(self):
+        self.case.assertIn("from=0", self.error)
+        self.move_to(0)
 
     def connect(self):
         connection = self.broker.connect()
-        headers = {} if self.position is None else {"Last-Event-ID": f"0:{self.position}"}
+        headers = {"Accept": "text/event-stream", "Last-Event-ID": self.cursor or ""}
+        start = "start" if self.position is None else self.position
         try:
-            connection.request("GET", f"{self.topic.path}/events?from=start", headers=headers)
+            connection.request("GET", f"{self.topic.path}/events?from={start}", headers=headers)
         except ConnectionError as error:
             return [(ERROR, str(error))], connection.close
         own = connection.sock.dup()
@@ -194,12 +306,19 @@ class Events(StreamReader):
         def results():
             with contextlib.closing(connection), connection.getresponse() as response:
                 with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+                    if response.status != 200:
+                        yield ERROR, json.load(response)["error"]["message"]
+                    value = None
                     for line in response:
                         data = json.loads(line[6:]) if line.startswith(b"data: ") else {}
                         if "error" in data:
                             yield ERROR, data["error"]["message"]
                         elif "value" in data:
-                            yield RECORD, data["value"]
+                            value = data["value"]
+                        elif value and line.startswith(b"id: "):  # the one to resume with
+                            self.ids[value] = line[4:].decode().strip()
+                            yield RECORD, value
+                            value = None
                         elif line == b"event: end\n":
                             return
             yield ERROR, "the connection was lost"
@@ -212,7 +331,7 @@ class Events(StreamReader):
 
 
 class JsonOverTcp(PageReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE | rows.IN_FOREGROUND | {
+    not_applicable = ONE_POSITION | REMOTE | rows.IN_FOREGROUND | {
         "nothing_arrives": "a read is a query that ends with the data, and never waits"}
     cursor = None
 
@@ -239,27 +358,43 @@ class JsonOverTcp(PageReader):
         self.cursor = advice[1]
 
 
-class GrpcCalls:
+class GrpcCalls(WithCursor):
     def open(self, start=None):
         self.client = self.case.enterContext(varve_grpc.Client(self.broker))
-        self.topic_id = ""
+        self.cursors = {}  # after the last value of each page
         super().open(start)
 
     def request(self):
-        return {"topic": self.topic.name, "offset": self.position, "topic_id": self.topic_id}
+        return {"topic": self.topic.name, "offset": self.position, "cursor": self.cursor}
+
+    def poll(self, count):
+        kind, text = super().poll(count)
+        if kind == RECORD:
+            self.cursor = self.cursors.get(text)
+        return kind, text
+
+    def truncate(self, offset):
+        """The old channel could fail a call for its lost connection."""
+        super().truncate(offset)
+        self.client = self.case.enterContext(varve_grpc.Client(self.broker))
+
+    def accept_truncation(self):
+        self.case.assertIn("read from offset 0", self.error)
+        self.move_to(0)
 
     def results(self, pages):
         try:
             for page in pages():
-                self.topic_id = page.topic_id
-                yield from ((RECORD, record.value.decode()) for record in page.records)
+                values = [record.value.decode() for record in page.records]
+                self.cursors.update(dict.fromkeys(values[-1:], page.cursor))
+                yield from ((RECORD, value) for value in values)
         except grpc.RpcError as error:
             self.error = error.details()
             yield ERROR, self.error
 
 
 class Grpc(GrpcCalls, PageReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE | rows.IN_FOREGROUND
+    not_applicable = REMOTE | rows.IN_FOREGROUND
 
     def fetch(self, count):
         return list(self.results(
@@ -267,7 +402,6 @@ class Grpc(GrpcCalls, PageReader):
 
 
 class GrpcInGroup(Grpc):
-    not_applicable = ANY_READER | REMOTE | rows.IN_FOREGROUND
     stores_position = True
 
     def open(self, start=None):
@@ -296,14 +430,17 @@ class GrpcInGroup(Grpc):
 
 
 class GrpcStream(GrpcCalls, StreamReader):
-    not_applicable = ANY_READER | WITHOUT_GROUP | REMOTE
+    not_applicable = REMOTE
 
     def connect(self):
-        pages = self.client.ConsumeStream(**self.request())
+        # These situations resume after a number of records, where a page must end.
+        resumes = self.situation in ("suffix_truncated", "stored_position_wins_over_start")
+        pages = self.client.ConsumeStream(max_records=int(resumes), **self.request())
         return self.results(lambda: pages), pages.cancel
 
 
-Reading = table(rows.SITUATIONS, [
+SITUATIONS = [suffix_truncated if one is rows.suffix_truncated else one for one in rows.SITUATIONS]
+Reading = table(SITUATIONS, [
     Consumer, ConsumerInEventLoop, ConsumerInGroup, Consume, ConsumeInGroup, ConsumeFollowing,
     Http, Events, JsonOverTcp, Grpc, GrpcInGroup, GrpcStream])
 

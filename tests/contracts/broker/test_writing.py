@@ -12,7 +12,7 @@ from pathlib import Path
 
 import grpc
 import varve_grpc
-from broker import HERE, Broker, Topic, situations_of
+from broker import ENVIRONMENT, HERE, Broker, Topic, situations_of
 from table import table
 from varve_server import TIMEOUT
 
@@ -23,8 +23,10 @@ EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 COPIES_ITS_INPUT = dict.fromkeys(["view_of_a_temporary", "char_array", "object_of_addresses"],
                                  "it gets the bytes over a connection, and no objects")
 TYPED_HEADERS = {"headers_in_another_shape": "its headers have one type"}
-NO_EXPORT = dict.fromkeys(["export_and_import", "export_after_a_key_has_moved"],
+NO_EXPORT = dict.fromkeys(["export_and_import", "export_after_a_key_has_moved",
+                           "export_of_times_until_1970", "export_of_a_header_name_with_a_null_byte"],
                           "it has no format for exports")
+ONE_PARTITION = {"export_after_a_key_has_moved": "a page has the records of one partition"}
 
 
 def to_json(record, form="bytes"):
@@ -74,15 +76,26 @@ def export_after_a_key_has_moved(case, adapter):
                          [record for record in meant if record.key == key])
 
 
+def export_of_times_until_1970(case, adapter):
+    """Kafka's clients take 0 for the current time, and -1 for none."""
+    meant = [Record(b"version %d" % number, b"key", (), time)
+             for number, time in enumerate([0, 0, 1, 0, -1, -5000, 0])]
+    adapter.import_export_of(meant)
+    case.assertEqual(adapter.stored(), meant)
+
+
+def export_of_a_header_name_with_a_null_byte(case, adapter):
+    meant = [Record(b"value", None, ((b"a\0b", b"1"), (b"\0", b"")), 1709206200000)]
+    adapter.import_export_of(meant)
+    case.assertEqual(adapter.stored(), meant)
+
+
 def header_name_with_a_colon(case, adapter):
     lines = {"ce:type=order": (b"ce:type", b"order"), "id=a:b": (b"id", b"a:b"),
              "id:42": (b"id", b"42"), "link:http://a/?b=c": (b"link", b"http://a/?b=c"),
              "signature:YWI=": (b"signature", b"YWI=")}
-    adapter.append_with_header_lines(list(lines))
+    adapter.append_with_header_lines(lines)
     case.assertEqual([record.headers for record in adapter.stored()], [tuple(lines.values())])
-
-
-NO_HEADER_LINES = {"header_name_with_a_colon": "a name and its value are separate fields"}
 
 
 class TopicWriter(rows.Adapter):
@@ -94,6 +107,10 @@ class TopicWriter(rows.Adapter):
     def stored(self):
         return [from_json(record) for record in self.topic.records()]
 
+    def append_with_header_lines(self, lines):
+        """`lines` maps each to its name and value, for an interface that takes them separately."""
+        self.append(Record(b"value", headers=tuple(lines.values())), self.text_forms[0])
+
     def import_export_of(self, records):
         source = Topic(self.broker, {"retention.ms": -1})
         self.broker.call("POST", f"{source.path}/partitions", {"partitions": 3})
@@ -102,7 +119,7 @@ class TopicWriter(rows.Adapter):
 
 
 class Producer(TopicWriter):
-    not_applicable = TYPED_HEADERS | NO_EXPORT | NO_HEADER_LINES | {
+    not_applicable = TYPED_HEADERS | NO_EXPORT | {
         "time_from_postgresql": "it takes no text for a time"}
     text_forms = ("string", "string_view", "pointer")
     byte_forms = ("Bytes", "vector", "string")
@@ -160,9 +177,7 @@ class JsonWriter(TopicWriter):
 
 
 class Produce(JsonWriter):
-    not_applicable = COPIES_ITS_INPUT | {
-        "export_after_a_key_has_moved": "`varve consume` gives an order only within a partition"}
-    takes_times_until_1970 = False  # librdkafka takes 0 for the current time, and -1 for none
+    not_applicable = COPIES_ITS_INPUT
 
     def send(self, lines, *flags):
         ran = self.broker.varve("produce", self.topic.name, "--json", *flags, input=lines,
@@ -178,8 +193,7 @@ class Produce(JsonWriter):
 
 
 class Http(JsonWriter):
-    not_applicable = COPIES_ITS_INPUT | NO_HEADER_LINES | {
-        "export_after_a_key_has_moved": "a page has the records of one partition"}
+    not_applicable = COPIES_ITS_INPUT | ONE_PARTITION
 
     def send(self, lines):
         response = self.broker.request("POST", f"{self.topic.path}/records", lines)
@@ -196,7 +210,8 @@ class Http(JsonWriter):
 class JsonOverTcp(TopicWriter):
     """Of the headers, it has only `level` and `metadata`. The first stands for the record's."""
 
-    not_applicable = COPIES_ITS_INPUT | NO_EXPORT | NO_HEADER_LINES | {
+    not_applicable = COPIES_ITS_INPUT | NO_EXPORT | {
+        "header_name_with_a_colon": "its headers have fixed names",
         "empty_or_absent": "a message and its level are never null",
         "headers_in_another_shape": "it takes no list of headers",
         **dict.fromkeys(["time_from_postgresql", "time_finer_than_a_millisecond"],
@@ -219,9 +234,16 @@ class JsonOverTcp(TopicWriter):
 
 
 class Grpc(TopicWriter):
-    not_applicable = COPIES_ITS_INPUT | TYPED_HEADERS | NO_EXPORT | NO_HEADER_LINES | dict.fromkeys(
+    not_applicable = COPIES_ITS_INPUT | TYPED_HEADERS | ONE_PARTITION | dict.fromkeys(
         ["time_from_postgresql", "time_finer_than_a_millisecond"],
         "a time is a whole number of milliseconds")
+    odd_header_name = "ý".encode()  # a string of protobuf is UTF-8
+
+    def import_export(self, source):
+        with varve_grpc.Client(self.broker) as client:
+            for one in source.partitions():
+                if records := client.Consume(topic=source.name, partition=one["partition"]).records:
+                    client.Produce(topic=self.topic.name, records=records)
 
     def append(self, record, form):
         headers = [{"name": name.decode(), "value": value} for name, value in record.headers]
@@ -271,9 +293,58 @@ class Console(Http):
         self.send(self.run("export", source))
 
 
-Writing = table([*rows.SITUATIONS, export_after_a_key_has_moved, header_name_with_a_colon],
+Writing = table([*rows.SITUATIONS, export_after_a_key_has_moved, export_of_times_until_1970,
+                 export_of_a_header_name_with_a_null_byte, header_name_with_a_colon],
                 [Producer, ProducerBatch, ProducerAsync, ProducerSend, Produce, Http, JsonOverTcp,
                  Grpc, Console])
+
+
+class Command(unittest.TestCase):
+    def setUp(self):
+        self.broker = Broker.shared()
+        self.topic = Topic(self.broker, {"retention.ms": -1})
+
+    def test_a_large_export_waits_in_a_temporary_file(self):
+        values = [f"{number:02}" * 250_000 for number in range(40)]
+        for number, value in enumerate(values):
+            if number == 20:
+                self.broker.call("POST", f"{self.topic.path}/partitions", {"partitions": 3})
+            self.topic.append([{"key": f"key {number % 5}", "value": value, "timestamp": number}])
+
+        def export(folder):
+            return subprocess.run(self.broker.command("consume", self.topic.name, "--json"),
+                                  capture_output=True, text=True, check=False, timeout=TIMEOUT,
+                                  env=ENVIRONMENT | {"TMPDIR": str(folder)})
+
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        refused = export(folder / "missing")
+        self.assertEqual((refused.returncode, refused.stdout), (3, ""))
+        self.assertIn("set TMPDIR", refused.stderr)
+        self.assertTrue([json.loads(line)["value"] for line in export(folder).stdout.splitlines()]
+                        == values)
+        self.assertEqual(list(folder.iterdir()), [])
+
+    def test_records_with_the_timestamp_0_are_placed_and_reported_like_others(self):
+        self.broker.call("POST", f"{self.topic.path}/partitions", {"partitions": 3})
+        self.topic.configure({"max.message.bytes": 10_000})
+
+        def produce(records, *flags):
+            return self.broker.varve("produce", self.topic.name, "--json", *flags,
+                                     input="\n".join(map(json.dumps, records)))
+
+        records = [{"key": str(number % 7), "value": str(number), "timestamp": number // 20 % 2}
+                   for number in range(60)]
+        printed = produce(records[:50]).stdout + produce(records[50:], "--ack=os").stdout
+        stored = sorted(self.topic.records(), key=lambda record: int(record["value"]))
+        self.assertEqual(printed.splitlines(), ["{partition}\t{offset}".format(**one) for one in stored])
+        self.assertEqual(len(stored), len(records))
+        self.assertEqual(len({(one["key"], one["partition"]) for one in stored}), 7)
+        for more, output, cause in [({"value": "x" * 20_000}, "-\t-\n", "line 1: .*max.message.bytes"),
+                                    ({"value": "", "partition": 3}, "", "(?i)line 1: .*partition")]:
+            refused = produce([{"timestamp": 0, **more}])
+            self.assertEqual((refused.returncode, refused.stdout), (3, output))
+            self.assertRegex(refused.stderr, cause)
+
 
 if __name__ == "__main__":
     unittest.main()

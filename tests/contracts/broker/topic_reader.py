@@ -1,30 +1,34 @@
 """What all readers of a topic have in common: the data, and a position that the client keeps."""
 
 import abc
+import os
 import queue
+import shutil
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
-from broker import Broker, Topic, situations_of
+from broker import ENVIRONMENT, Broker, Topic, situations_of
 from varve_server import TIMEOUT, wait_until
 
 rows = situations_of("reading")
 RECORD = "record"
 NOTHING = (rows.TIMEOUT, "")
 
-ANY_READER = {"suffix_truncated": "no call truncates a partition"}
-WITHOUT_GROUP = {"stored_position_wins_over_start": "the client keeps the position"}
+ONE_POSITION = {"stored_position_wins_over_start": "it takes no position besides its start"}
 REMOTE = {"inherited": "the handle is a connection of another process or library"}
 
 # These situations harm the whole broker.
-PRIVATE = {"last_segment_lost": {}, "closed": {}, "append_waits_for_its_sync": {"gated": True}}
+PRIVATE = {"last_segment_lost": {}, "closed": {}, "suffix_truncated": {},
+           "append_waits_for_its_sync": {"gated": True}}
 
 
 class TopicReader(rows.Adapter, abc.ABC):
     def __init__(self, case):
         super().__init__(case)
-        how = PRIVATE.get(case.id().rpartition(".test_")[2].partition("__")[0])
+        self.situation = case.id().rpartition(".test_")[2].partition("__")[0]
+        how = PRIVATE.get(self.situation)
         self.broker = Broker.shared() if how is None else Broker.private(case, **how)
         self.topic = Topic(self.broker, {"segment.bytes": 16384})
         self.position = None  # after the last record that was read
@@ -91,6 +95,14 @@ class TopicReader(rows.Adapter, abc.ABC):
         self.broker.start()
         return int(last.stem)
 
+    def truncate(self, offset):
+        """Salvage leaves a lost partition empty. The records that stay are appended again."""
+        with self.broker.stopped():
+            shutil.rmtree(self.topic.segments()[0].parent)
+            subprocess.run([os.environ["VARVE"], "salvage", self.broker.directory], check=True,
+                           capture_output=True, timeout=TIMEOUT, env=ENVIRONMENT)
+        self.append(rows.values(0, offset))
+
     def replace(self):
         self.broker.call("DELETE", self.topic.path)
         self.topic.create()
@@ -105,6 +117,9 @@ class TopicReader(rows.Adapter, abc.ABC):
     def move_to(self, offset):
         self.disconnect()
         self.position = offset
+
+    def accept_truncation(self):
+        self.move_to(0)
 
     def close(self):
         self.broker.do("close")
@@ -150,6 +165,7 @@ class StreamReader(TopicReader):
     """Has records pushed to it. After an error it connects again, as a client would."""
 
     arrivals = None
+    reconnects_itself = False
 
     @abc.abstractmethod
     def connect(self):
@@ -166,6 +182,7 @@ class StreamReader(TopicReader):
         except queue.Empty:
             return NOTHING
         if kind != RECORD:
+            self.error = text
             self.disconnect()
         return kind, text
 
@@ -174,6 +191,11 @@ class StreamReader(TopicReader):
         for result in results:
             arrivals.put(result)
         arrivals.put((rows.END, ""))
+
+    def truncate(self, offset):
+        if not self.reconnects_itself:
+            self.disconnect()  # or the lost connection would be the error
+        super().truncate(offset)
 
     def disconnect(self):
         if self.arrivals:

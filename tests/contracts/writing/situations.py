@@ -25,7 +25,7 @@ class Adapter(abc.ABC):
     not_applicable: dict[str, str] = {}
     text_forms: tuple[str, ...] = ("text",)  # the ways to give UTF-8 without a null character
     byte_forms: tuple[str, ...] = ("bytes",)  # the ways to give any bytes
-    takes_times_until_1970 = True  # otherwise it must refuse 0 and earlier times
+    odd_header_name = b"\xfd"  # no UTF-8, if the interface can represent that
 
     def __init__(self, case):
         self.case = case
@@ -151,9 +151,6 @@ def time_finer_than_a_millisecond(case, adapter):
     times = {"2024-12-31T23:59:59.999999+00:00": 1735689599999,
              "2024-02-29T12:30:00.000001+01:00": 1709206200000,
              "1969-12-31T23:59:59.999999+00:00": -1}
-    if not adapter.takes_times_until_1970:
-        with case.assertRaisesRegex(Refused, "1970"):
-            adapter.append_at(times.popitem()[0])
     for time in times:
         adapter.append_at(time)
     case.assertCountEqual([record.timestamp_ms for record in adapter.stored()], times.values())
@@ -169,19 +166,15 @@ def time_from_postgresql(case, adapter):
 
 
 def export_and_import(case, adapter):
-    time = 1709206200250
+    time, name = 1709206200250, adapter.odd_header_name
     meant = [Record(b"version %d" % number, b"key %d" % (number % 3), (), time - number)
              for number in range(9)]
     meant += [Record(None, b"key 0", (), time),
               Record(b"", b"", (), 0),
-              Record(b"\0\xff", b"\xfe", ((b"\xfd", b"\xfc"), (b"\xfd", None), (b"", b"")), time),
+              Record(b"\0\xff", b"\xfe", ((name, b"\xfc"), (name, None), (b"", b"")), time),
               Record(b'{"base64": "/w=="}', b"null", ((b"z", b"1"), (b"a", b"2")), time),
               Record(b"line\r\n\0", None, (), time),
               Record(b"beyond the year 9999", b"late", (), 1799366400123456789)]
-    if not adapter.takes_times_until_1970:
-        with case.assertRaisesRegex(Refused, "1970"):
-            adapter.import_export_of([record for record in meant if record.timestamp_ms == 0])
-        meant = [record._replace(timestamp_ms=record.timestamp_ms or 1) for record in meant]
     adapter.import_export_of(meant)
     case.assertEqual(_by_key(adapter.stored()), _by_key(meant))
 
