@@ -161,8 +161,9 @@ class Consume(PageReader):
         super().open(start)
         if not self.stores_position and self.situation in ("suffix_truncated", "log_replaced"):
             # Far fewer of these lines than are left fit into the pipe and the buffers.
+            wide = "%v" + " " * 20000 + "\\n"
             self.run = self.case.enterContext(start_child(
-                self.broker.command("consume", self.topic.name, "--format", "%v" + " " * 20000 + "\\n"),
+                self.broker.command("consume", self.topic.name, "--format", wide),
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT))
             self.case.addCleanup(self.run.kill)
 

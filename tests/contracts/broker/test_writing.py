@@ -24,7 +24,8 @@ COPIES_ITS_INPUT = dict.fromkeys(["view_of_a_temporary", "char_array", "object_o
                                  "it gets the bytes over a connection, and no objects")
 TYPED_HEADERS = {"headers_in_another_shape": "its headers have one type"}
 NO_EXPORT = dict.fromkeys(["export_and_import", "export_after_a_key_has_moved",
-                           "export_of_times_until_1970", "export_of_a_header_name_with_a_null_byte"],
+                           "export_of_times_until_1970",
+                           "export_of_a_header_name_with_a_null_byte"],
                           "it has no format for exports")
 ONE_PARTITION = {"export_after_a_key_has_moved": "a page has the records of one partition"}
 
@@ -336,10 +337,11 @@ class Command(unittest.TestCase):
                    for number in range(60)]
         printed = produce(records[:50]).stdout + produce(records[50:], "--ack=os").stdout
         stored = sorted(self.topic.records(), key=lambda record: int(record["value"]))
-        self.assertEqual(printed.splitlines(), ["{partition}\t{offset}".format(**one) for one in stored])
+        self.assertEqual(printed.splitlines(),
+                         ["{partition}\t{offset}".format(**one) for one in stored])
         self.assertEqual(len(stored), len(records))
         self.assertEqual(len({(one["key"], one["partition"]) for one in stored}), 7)
-        for more, output, cause in [({"value": "x" * 20_000}, "-\t-\n", "line 1: .*max.message.bytes"),
+        for more, output, cause in [({"value": "x" * 20_000}, "-\t-\n", "line 1: .*accepts"),
                                     ({"value": "", "partition": 3}, "", "(?i)line 1: .*partition")]:
             refused = produce([{"timestamp": 0, **more}])
             self.assertEqual((refused.returncode, refused.stdout), (3, output))
