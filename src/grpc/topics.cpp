@@ -1,8 +1,10 @@
 // Topic administration and GetServers.
 #include <vector>
 
+#include "auth/report_access.hpp"
 #include "grpc/handlers.hpp"
 #include "stream/admin/topic_replication.hpp"
+#include "stream/admin/topic_report.hpp"
 #include "varve/v1/broker.pb.h"
 
 namespace varve::inline v0::grpc {
@@ -43,20 +45,23 @@ stream::CreateTopicRequest creation_request(const stream::Service& service,
   return *std::move(create);
 }
 
-void add_replication(const stream::TopicReplication& replication, v1::DescribeTopicResponse& to) {
-  to.set_replicas(static_cast<std::int32_t>(replication.replicas));
-  to.set_write_quorum(static_cast<std::int32_t>(replication.write_quorum));
-  to.set_read_quorum(static_cast<std::int32_t>(replication.read_quorum));
-  for (v1::Partition& partition : *to.mutable_partitions()) {
-    const auto& placed = replication.partitions.at(static_cast<std::size_t>(partition.partition()));
-    partition.set_leader(placed.leader.value_or(-1));
-    for (const stream::ReplicaInfo& replica : placed.replicas) {
-      v1::Replica& added = *partition.add_replicas();
-      added.set_node(replica.node);
-      added.set_in_sync(replica.in_sync);
-      if (replica.lag) added.set_lag(static_cast<std::int64_t>(*replica.lag));
-    }
+void set_partition_report(const stream::PartitionReport& one, v1::Partition& to) {
+  to.set_partition(one.index);
+  to.set_start_offset(one.start_offset);
+  to.set_end_offset(one.end_offset);
+  to.set_size_bytes(one.size_bytes);
+  if (!one.status.ok()) to.set_error(to_utf8(one.status.error().message()));
+  to.set_leader(one.placement.leader.value_or(-1));
+  for (const stream::ReplicaInfo& replica : one.placement.replicas) {
+    v1::Replica& added = *to.add_replicas();
+    added.set_node(replica.node);
+    added.set_in_sync(replica.in_sync);
+    if (replica.lag) added.set_lag(static_cast<std::int64_t>(*replica.lag));
   }
+  if (!one.move) return;
+  to.set_moving(true);
+  for (const std::int32_t node : one.move->adding) to.add_adding(node);
+  for (const std::int32_t node : one.move->removing) to.add_removing(node);
 }
 
 template <class Response>
@@ -91,8 +96,8 @@ void delete_topic(Call& call) {
 void list_topics(Call& call) {
   call.request<v1::ListTopicsRequest>();
   v1::ListTopicsResponse response;
-  for (const stream::TopicPtr& topic : call.catalog().topics()) {
-    if (!call.caller.allows(Operation::describe, ResourceType::topic, topic->name)) continue;
+  for (const stream::TopicPtr& topic :
+       stream::visible_topics(call.catalog(), auth::viewer_of(call.caller))) {
     v1::TopicSummary& added = *response.add_topics();
     added.set_name(topic->name);
     added.set_partition_count(static_cast<std::int32_t>(topic->partitions.size()));
@@ -101,28 +106,25 @@ void list_topics(Call& call) {
 }
 
 void describe_topic(Call& call) {
-  using Descriptions = std::vector<stream::PartitionDescription>;
+  using Measured = std::vector<stream::MeasuredTopic>;
   const auto request = call.request<v1::DescribeTopicRequest>();
   const stream::TopicPtr topic = call.find_topic(Operation::describe, request.topic());
-  const auto described = [&call, topic](const Descriptions& all) {
+  const auto measured = [&call](const Measured& all) {
+    const stream::Viewer viewer = auth::viewer_of(call.caller);
+    const stream::TopicReport report = stream::report_topic(call.service(), all.front(), viewer);
     v1::DescribeTopicResponse response;
-    for (const stream::PartitionDescription& one : all) {
-      v1::Partition& added = *response.add_partitions();
-      added.set_partition(one.id.partition);
-      added.set_start_offset(one.log_start_offset);
-      added.set_end_offset(one.high_watermark);
-      added.set_size_bytes(static_cast<std::int64_t>(one.size_bytes));
-      if (!one.status.ok()) added.set_error(to_utf8(one.status.error().message()));
-    }
-    add_replication(stream::describe_replication(call.service(),
-                                                 *stream::latest_metadata(call.service(), topic)),
-                    response);
-    if (call.caller.allows(Operation::describe_configs, ResourceType::topic, topic->name))
-      for (const stream::ConfigEntry& entry : call.catalog().describe_config(*topic))
+    response.set_replicas(static_cast<std::int32_t>(report.replicas));
+    response.set_write_quorum(static_cast<std::int32_t>(report.write_quorum));
+    response.set_read_quorum(static_cast<std::int32_t>(report.read_quorum));
+    for (const stream::PartitionReport& one : report.partitions)
+      set_partition_report(one, *response.add_partitions());
+    if (const auto entries = stream::report_settings(call.catalog(), *all.front().metadata, viewer))
+      for (const stream::ConfigEntry& entry : *entries)
         (*response.mutable_config())[entry.name] = to_utf8(entry.value);
     call.reply(response);
   };
-  call.send(stream::DescribePartitions{stream::partitions_of(*topic), false}, described);
+  stream::measure_topics(call.service(), {topic}, stream::Reach::all,
+                         call.then<Measured>(measured));
 }
 
 void alter_topic_config(Call& call) {

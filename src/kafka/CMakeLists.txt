@@ -29,6 +29,7 @@ set(sources
     handlers/queues.cpp
     handlers/quorum.cpp
     handlers/quotas.cpp
+    handlers/reports.cpp
     handlers/sasl.cpp
     handlers/search.cpp
     handlers/share_fetch.cpp

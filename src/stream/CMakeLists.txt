@@ -24,12 +24,14 @@ endif()
 set(sources
     admin/cluster_health.cpp
     admin/group_lag.cpp
+    admin/group_report.cpp
     admin/offset_reset.cpp
     admin/open_transactions.cpp
     admin/queue_changes.cpp
     admin/queue_resend.cpp
     admin/queue_status.cpp
     admin/topic_replication.cpp
+    admin/topic_report.cpp
     backup/archive_download.cpp
     backup/backup_client.cpp
     backup/backup_contents.cpp

@@ -2,18 +2,18 @@
 #include <algorithm>
 #include <functional>
 #include <map>
-#include <set>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "auth/report_access.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/group_errors.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
+#include "stream/admin/group_report.hpp"
 #include "stream/admin/offset_reset.hpp"
 #include "stream/admin/topic_replication.hpp"
-#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -57,37 +57,20 @@ ResetPartitions named_partitions(const stream::TopicMetadata& topic, const Input
   return partitions;
 }
 
-// A reset creates a missing group, and its settings tell which type it is meant to have.
-stream::GroupType type_to_reset(const Exchange& exchange, const stream::GroupDescription& group) {
-  const bool is_share = group.state == stream::GroupState::dead
-                            ? stream::has_share_settings(exchange.catalog(), group.group)
-                            : group.protocol_type == "share";
-  return is_share ? stream::GroupType::share : stream::GroupType::classic;
-}
-
 // Runs `next` as a step, unless a partition has an error.
 void plan_reset(Exchange& exchange, const ResetPartitions& partitions, stream::ResetTarget target,
                 const std::function<void(ResetPlan, stream::GroupType)>& next) {
   std::vector<stream::TopicPartition> list;
   list.reserve(partitions.size());
   for (const auto& entry : partitions) list.push_back(entry.first);
-  const auto planned = [next](stream::GroupType type, ResetPlan plan) {
-    for (const stream::PartitionReset& one : plan)
-      if (!one.status.ok())
-        require_ok({one.status.code,
-                    fmt::format("partition {} of {}: {}", one.partition.partition,
-                                in_quotes(one.partition.topic), Failure(one.status).message)});
-    next(std::move(plan), type);
-  };
   const std::string name = exchange.variable("group");
-  const auto described = [&exchange, name, list, target,
-                          planned](const stream::GroupDescription& group) {
-    require_group_ok(group.error, name);
-    const stream::GroupType type = type_to_reset(exchange, group);
-    stream::plan_offset_reset(exchange.service(), name, type, list, target,
-                              exchange.then<ResetPlan>(std::bind_front(planned, type)));
+  const auto planned = [name, next](stream::GroupReset reset) {
+    require_group_ok(reset.error, name);
+    require_ok(reset.refusal);
+    next(std::move(reset.partitions), reset.type);
   };
-  exchange.send(stream::DescribeGroup{name}, described);
+  stream::plan_group_reset(exchange.service(), name, std::move(list), target,
+                           exchange.then<stream::GroupReset>(planned));
 }
 
 std::string reset_revision(const std::string& group, const ResetPartitions& partitions,
@@ -165,19 +148,20 @@ void preview_group_reset(Exchange& exchange) {
         exchange, named_partitions(*exchange.find_topic(Operation::describe, *topic), list),
         target);
   if (list != nullptr) throw invalid_field("partitions", "needs a topic");
-  const auto fetched = [&exchange, name, target](const stream::FetchOffsetsResult& result) {
-    require_group_ok(result.error, name);
-    std::set<std::string> topics;
-    for (const stream::CommittedOffset& one : result.offsets) topics.insert(one.partition.topic);
+  using Measured = std::vector<stream::MeasuredGroup>;
+  const auto measured = [&exchange, name, target](Measured found) {
+    const auto group =
+        stream::report_group(std::move(found.front()), auth::viewer_of(exchange.caller));
+    require_group_ok(group.error, name);
     ResetPartitions partitions;
-    for (const std::string& topic : topics)
-      if (exchange.caller.allows(Operation::describe, ResourceType::topic, topic))
-        add_whole_topic(partitions, *exchange.existing_topic(topic));
+    for (const std::string& topic : group.topics())
+      add_whole_topic(partitions, *exchange.existing_topic(topic));
     if (partitions.empty())
-      throw invalid_field("topic", "is needed, because the group has no committed offsets");
+      throw invalid_field("topic", "is needed, because " + group.why_no_topics());
     preview_partitions(exchange, partitions, target);
   };
-  exchange.send(stream::FetchOffsets{.group = name, .patience = stream::Patience::report}, fetched);
+  stream::measure_groups(exchange.service(), {name}, stream::Reach::none,
+                         exchange.then<Measured>(measured));
 }
 
 void reset_group(Exchange& exchange) {

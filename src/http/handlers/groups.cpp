@@ -1,107 +1,57 @@
 // Consumer groups and their offsets.
-#include <algorithm>
-#include <span>
+#include <functional>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "auth/report_access.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/group_cursor.hpp"
 #include "http/handlers/group_errors.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/revision.hpp"
-#include "stream/admin/group_lag.hpp"
+#include "stream/admin/group_report.hpp"
 
 namespace varve::inline v0::http {
 namespace {
 
-using Lags = std::vector<stream::PartitionLag>;
+using MeasuredGroups = std::vector<stream::MeasuredGroup>;
 
-void hide_denied_topics(const Exchange& exchange, Lags& lags) {
-  std::erase_if(lags, [&](const stream::PartitionLag& one) {
-    return !exchange.caller.allows(Operation::describe, ResourceType::topic, one.partition.topic);
-  });
-}
-
-Json group_summary(const stream::GroupDescription& group, const Lags& lags) {
-  std::int64_t lag = 0;
-  std::int64_t held_back = 0;
-  for (const stream::PartitionLag& one : lags) {
-    lag += one.lag;
-    held_back += one.held_back;
-  }
-  Json summary = {{"name", group.group},
+Json group_summary(const stream::GroupReport& group) {
+  const auto lag = group.lag.shown();
+  Json summary = {{"name", group.name},
                   {"state", std::string(stream::to_text(group.state))},
                   {"member_count", group.members.size()},
-                  {"lag", lag}};
-  if (held_back > 0) summary["held_back"] = held_back;
-  if (const auto offline = std::ranges::count(lags, -1, &stream::PartitionLag::high_watermark))
-    summary["partitions_offline"] = offline;
-  if (group.protocol_type == "share") summary["type"] = "share";
+                  {"lag", lag ? Json(*lag) : Json(nullptr)}};
+  if (group.held_back > 0) summary["held_back"] = group.held_back;
+  if (group.partitions_offline > 0) summary["partitions_offline"] = group.partitions_offline;
+  if (group.has_hidden_topics) summary["has_hidden_topics"] = true;
+  if (group.is_share) summary["type"] = "share";
   return summary;
 }
 
-// Other protocols have assignments of their own form.
-std::vector<stream::TopicPartition> assigned_partitions(const stream::GroupDescription& group,
-                                                        const stream::MemberDescription& member) {
-  if (group.protocol_type != "consumer" && group.protocol_type != "share") return {};
-  return stream::decode_assignment(member.assignment)
-      .value_or(std::vector<stream::TopicPartition>());
-}
-
-// Gives a share group the assignments of a consumer group.
-void add_shares(const stream::ShareGroupDescription& shares, stream::GroupDescription& group) {
-  group.error = shares.status.code;
-  group.members.clear();
-  for (const stream::ShareMember& member : shares.members) {
-    std::vector<stream::TopicPartition> assigned;
-    for (const stream::SharedTopic& topic : member.assignment)
-      for (const std::int32_t index : topic.partitions) assigned.push_back({topic.name, index});
-    group.members.push_back({member.id, std::nullopt, member.client_id, member.client_host});
-    group.members.back().assignment = stream::encode_assignment(std::move(assigned));
-  }
-}
-
-using GroupStep = std::function<void(const stream::GroupDescription&, const Lags&)>;
-
-// Runs `next` as a step, with the lags in the topics that the client may see.
-void describe_group(Exchange& exchange, const std::string& name, Lags lags, const GroupStep& next) {
-  hide_denied_topics(exchange, lags);
-  const auto described = [&exchange, lags, next](const stream::GroupDescription& group) {
-    if (group.protocol_type != "share") return next(group, lags);
-    const auto shared = [group, lags, next](const stream::ShareGroupDescription& shares) {
-      stream::GroupDescription whole = group;
-      // It may have been deleted meanwhile.
-      if (shares.status.code != stream::Errc::group_id_not_found) add_shares(shares, whole);
-      next(whole, lags);
-    };
-    exchange.send(stream::DescribeShareGroup{group.group}, shared);
-  };
-  exchange.send(stream::DescribeGroup{name}, described);
-}
-
-Json group_members(const stream::GroupDescription& group) {
+Json group_members(const stream::GroupReport& group) {
   Json members = Json::array();
-  for (const stream::MemberDescription& member : group.members) {
+  for (const stream::MemberReport& member : group.members) {
     Json assignment = Json::array();
-    for (const stream::TopicPartition& one : assigned_partitions(group, member))
+    for (const stream::TopicPartition& one : member.assignment)
       assignment.push_back({{"topic", one.topic}, {"partition", one.partition}});
-    members.push_back({{"id", member.member_id},
+    members.push_back({{"id", member.id},
                        {"client_id", member.client_id},
-                       {"host", member.client_host},
+                       {"host", member.host},
                        {"assignment", std::move(assignment)}});
   }
   return members;
 }
 
-Json group_offsets(const Lags& lags) {
+Json group_offsets(const stream::GroupReport& group) {
   Json offsets = Json::array();
-  for (const stream::PartitionLag& one : lags) {
+  for (const stream::PartitionLag& one : group.partitions) {
     offsets.push_back({{"topic", one.partition.topic},
                        {"partition", one.partition.partition},
                        {"offset", one.committed},
                        {"end_offset", one.high_watermark},
-                       {"lag", one.lag}});
+                       {"lag", one.lag < 0 ? Json(nullptr) : Json(one.lag)}});
     if (one.held_back > 0) offsets.back()["held_back"] = one.held_back;
   }
   return offsets;
@@ -134,114 +84,89 @@ std::vector<stream::CommittedOffset> offsets_to_commit(const Exchange& exchange)
   return offsets;
 }
 
-std::string group_revision(const Lags& lags) {
+std::string group_revision(const stream::GroupReport& group) {
   Json state = Json::array();
-  for (const stream::PartitionLag& one : lags)
+  for (const stream::PartitionLag& one : group.partitions)
     if (one.committed >= 0)
       state.push_back({one.partition.topic, one.partition.partition, one.committed});
   return revision_of(state);
 }
 
-// Counts only the members and offsets in that topic. Null if there are none.
-Json consumer_summary(stream::GroupDescription group, Lags lags, const std::string& topic) {
-  std::erase_if(lags, [&](const auto& one) { return one.partition.topic != topic; });
-  std::erase_if(group.members, [&](const stream::MemberDescription& member) {
-    return std::ranges::count(assigned_partitions(group, member), topic,
-                              &stream::TopicPartition::topic) == 0;
-  });
-  return lags.empty() && group.members.empty() ? Json(nullptr) : group_summary(group, lags);
-}
-
-// As describe_group(), and finds the lags first.
-void measure_group(Exchange& exchange, const std::string& name, const GroupStep& next) {
-  using Measured = stream::Listing<stream::PartitionLag>;
-  const auto measured = [&exchange, name, next](Measured found) {
-    const auto described = [next, error = found.error](stream::GroupDescription group,
-                                                       const Lags& lags) {
-      if (group.error == stream::Errc::none && group.state != stream::GroupState::dead)
-        group.error = error;
-      next(group, lags);
-    };
-    describe_group(exchange, name, std::move(found.items), described);
+// Runs `next` as a step, unless the group is missing.
+void with_group_report(Exchange& exchange, const std::string& name,
+                       const std::function<void(const stream::GroupReport&)>& next) {
+  const auto measured = [&exchange, next](MeasuredGroups found) {
+    const auto group =
+        stream::report_group(std::move(found.front()), auth::viewer_of(exchange.caller));
+    require_group_ok(group.error, group.name);
+    if (group.state == stream::GroupState::dead) throw unknown_group(group.name);
+    next(group);
   };
-  stream::group_lag(exchange.service(), name, exchange.then<Measured>(measured));
+  stream::measure_groups(exchange.service(), {name}, stream::Reach::all,
+                         exchange.then<MeasuredGroups>(measured));
 }
 
 // Finds the names and then measures the groups, in steps between which other requests run.
 class GroupList : public std::enable_shared_from_this<GroupList> {
  public:
   // With a `topic`, it lists only the consumers of that topic.
-  GroupList(Exchange& exchange, std::size_t limit, std::string topic = {})
-      : exchange_(exchange), limit_(limit), topic_(std::move(topic)) {}
+  GroupList(Exchange& exchange, stream::VisibleGroups names, std::string topic = {})
+      : exchange_(exchange), names_(std::move(names)), topic_(std::move(topic)) {}
 
-  void find(const stream::ListGroupPage& page) {
-    exchange_.send(page, [self = shared_from_this(), page](const Groups& groups) {
-      self->add_names(groups, page.from, groups.items.size() == stream::ListGroupPage::size);
+  void find() {
+    const auto& page = names_.wanted();
+    if (!page) return measure();
+    exchange_.send(*page, [self = shared_from_this()](Groups groups) {
+      require_ok({groups.error});
+      self->names_.add(std::move(groups.items), self->viewer());
+      self->find();
     });
   }
 
  private:
   using Groups = stream::Listing<stream::GroupDescription>;
-  using Measured = std::vector<stream::Listing<stream::PartitionLag>>;
 
-  // The cursor comes from a name that the client may see.
-  void add_names(const Groups& groups, const std::string& from, bool has_more) {
-    require_ok({groups.error});
-    const auto sees = [&](ResourceType type, std::string_view name) {
-      return exchange_.caller.allows(Operation::describe, type, name);
+  // A right on the cluster does not tell who reads a topic.
+  stream::Viewer viewer() const {
+    return [this, sees = auth::viewer_of(exchange_.caller)](stream::Sight sight, auto name) {
+      return (topic_.empty() || sight != stream::Sight::all_group_names) && sees(sight, name);
     };
-    const bool sees_all = topic_.empty() && sees(ResourceType::cluster, auth::cluster_name);
-    for (const stream::GroupDescription& one : groups.items) {
-      if (one.group < from || !(sees_all || sees(ResourceType::group, one.group))) continue;
-      if (names_.size() == limit_) {
-        reply_["next_cursor"] = group_cursor(stream::ListGroupPage::after(names_.back()));
-        return measure();
-      }
-      names_.push_back(one.group);
-    }
-    has_more ? find(stream::ListGroupPage::after(groups.items.back().group)) : measure();
   }
 
   void measure() {
     constexpr std::size_t step_groups = 50;
-    if (measured_ == names_.size()) return respond();
-    const auto some =
-        std::span(names_).subspan(measured_, std::min(step_groups, names_.size() - measured_));
-    const auto next = [self = shared_from_this()](Measured lags) {
-      self->describe(std::move(lags));
+    std::vector<std::string> some;
+    while (measured_ < names_.groups().size() && some.size() < step_groups)
+      some.push_back(names_.groups()[measured_++].group);
+    if (some.empty()) return respond();
+    const auto next = [self = shared_from_this()](MeasuredGroups groups) {
+      for (stream::MeasuredGroup& one : groups) self->add(std::move(one));
+      self->measure();
     };
-    stream::group_lags(exchange_.service(), {some.begin(), some.end()},
-                       exchange_.then<Measured>(next));
+    stream::measure_groups(exchange_.service(), some, reach_, exchange_.then<MeasuredGroups>(next));
   }
 
-  void describe(Measured lags) {
-    const std::size_t end = measured_ + lags.size();
-    std::size_t index = measured_;
-    for (auto& one : lags) {
-      require_ok({one.error});
-      const auto add = [self = shared_from_this(), index, end](
-                           const stream::GroupDescription& group, const Lags& seen) {
-        require_ok({group.error});
-        self->reply_["groups"][index] = self->topic_.empty()
-                                            ? group_summary(group, seen)
-                                            : consumer_summary(group, seen, self->topic_);
-        if (++self->measured_ == end) self->measure();
-      };
-      describe_group(exchange_, names_[index++], std::move(one.items), add);
-    }
+  void add(stream::MeasuredGroup measured) {
+    const auto group = topic_.empty()
+                           ? stream::report_group(std::move(measured), viewer())
+                           : stream::report_group_in(topic_, std::move(measured), viewer());
+    require_ok({group.error});
+    if (group.partitions_offline > 0) reach_ = stream::Reach::led;  // one wait is enough
+    const bool is_listed = topic_.empty() ? group.state != stream::GroupState::dead
+                                          : !group.partitions.empty() || !group.members.empty();
+    if (is_listed) reply_["groups"].push_back(group_summary(group));
   }
 
   void respond() {
-    std::erase_if(reply_["groups"].get_ref<Json::array_t&>(),
-                  [](const Json& one) { return one.is_null(); });
+    if (const auto& rest = names_.rest()) reply_["next_cursor"] = group_cursor(*rest);
     exchange_.respond(200, reply_);
   }
 
   Exchange& exchange_;
-  const std::size_t limit_;
+  stream::VisibleGroups names_;
   const std::string topic_;
-  std::vector<std::string> names_;
   std::size_t measured_ = 0;
+  stream::Reach reach_ = stream::Reach::all;
   Json reply_ = {{"groups", Json::array()}};
 };
 
@@ -249,28 +174,26 @@ class GroupList : public std::enable_shared_from_this<GroupList> {
 
 void list_groups(Exchange& exchange) {
   const auto limit = exchange.number("limit", 1, INT32_MAX).value_or(INT32_MAX);
-  std::make_shared<GroupList>(exchange, static_cast<std::size_t>(limit))
-      ->find(parse_group_cursor(exchange.parameter("cursor").value_or("")));
+  stream::VisibleGroups names(parse_group_cursor(exchange.parameter("cursor").value_or("")),
+                              static_cast<std::size_t>(limit));
+  std::make_shared<GroupList>(exchange, std::move(names))->find();
 }
 
 void list_topic_groups(Exchange& exchange) {
   const auto topic = exchange.find_topic(Operation::describe, exchange.variable("topic"));
-  std::make_shared<GroupList>(exchange, SIZE_MAX, topic->name)->find({});
+  std::make_shared<GroupList>(exchange, stream::VisibleGroups({}, SIZE_MAX), topic->name)->find();
 }
 
 void get_group(Exchange& exchange) {
   const std::string name = exchange.variable("group");
   exchange.authorize(Operation::describe, ResourceType::group, name);
-  measure_group(exchange, name,
-                [&exchange](const stream::GroupDescription& group, const Lags& lags) {
-                  require_group_ok(group.error, group.group);
-                  if (group.state == stream::GroupState::dead) throw unknown_group(group.group);
-                  Json detail = group_summary(group, lags);
-                  detail["members"] = group_members(group);
-                  detail["offsets"] = group_offsets(lags);
-                  detail["revision"] = group_revision(lags);
-                  exchange.respond(200, detail);
-                });
+  with_group_report(exchange, name, [&exchange](const stream::GroupReport& group) {
+    Json detail = group_summary(group);
+    detail["members"] = group_members(group);
+    detail["offsets"] = group_offsets(group);
+    detail["revision"] = group_revision(group);
+    exchange.respond(200, detail);
+  });
 }
 
 void delete_group(Exchange& exchange) {
@@ -288,15 +211,11 @@ void delete_group(Exchange& exchange) {
   if (!revision && exchange.request.target.find("?revision") != std::string::npos)
     throw invalid_field("revision", "is empty; give it a value or leave it out");
   if (!revision) return proceed();
-  const auto measured = [revision, proceed](const stream::GroupDescription& group,
-                                            const Lags& lags) {
-    require_group_ok(group.error, group.group);
-    if (group.state == stream::GroupState::dead) throw unknown_group(group.group);
-    if (!group.members.empty()) require_group_ok(stream::Errc::non_empty_group, group.group);
-    if (revision != group_revision(lags)) throw stale_preview("the group's offsets have changed");
+  with_group_report(exchange, name, [revision, proceed](const stream::GroupReport& group) {
+    if (!group.members.empty()) require_group_ok(stream::Errc::non_empty_group, group.name);
+    if (revision != group_revision(group)) throw stale_preview("the group's offsets have changed");
     proceed();
-  };
-  measure_group(exchange, name, measured);
+  });
 }
 
 void get_offsets(Exchange& exchange) {

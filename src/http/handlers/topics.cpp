@@ -1,19 +1,20 @@
 // Topics.
-#include <algorithm>
-#include <span>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
+#include "auth/report_access.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
+#include "http/revision.hpp"
 #include "stream/admin/topic_replication.hpp"
+#include "stream/admin/topic_report.hpp"
 #include "stream/topic/quorum_preset.hpp"
-#include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::http {
 namespace {
 
-using Descriptions = std::vector<stream::PartitionDescription>;
+using MeasuredTopics = std::vector<stream::MeasuredTopic>;
 
 Json replicas_json(const stream::PartitionReplicas& partition) {
   Json list = Json::array();
@@ -24,85 +25,74 @@ Json replicas_json(const stream::PartitionReplicas& partition) {
   return list;
 }
 
-bool is_damaged(const stream::PartitionDescription& partition) {
-  return partition.status.ok() && !partition.status.message.empty();
+Json total_json(const stream::Total& total) {
+  const auto shown = total.shown();
+  return shown ? Json(*shown) : Json(nullptr);
 }
 
-Json topic_summary(const Exchange& exchange, const stream::TopicMetadata& topic,
-                   const stream::TopicReplication& replication,
-                   std::span<const stream::PartitionDescription> partitions) {
-  stream::PartitionDescription sum;
-  std::int64_t records = 0;
-  std::int64_t held_back = 0;
-  std::size_t offline = 0;
-  for (const stream::PartitionDescription& one : partitions) {
-    offline += one.status.ok() ? 0U : 1U;
-    records += one.high_watermark - one.log_start_offset;
-    held_back += one.held_back();
-    sum.size_bytes += one.size_bytes;
-    sum.archived_bytes += one.archived_bytes;
-    sum.records_in += one.records_in;
-    sum.bytes_in += one.bytes_in;
-    sum.bytes_out += one.bytes_out;
-  }
-  const auto under_replicated =
-      std::ranges::count_if(topic.partitions, &stream::PartitionMetadata::under_replicated);
-  const auto settings =
-      stream::resolve_settings(topic.config, exchange.service().options(), replication.replicas,
-                               exchange.service().catalog().topic_overrides());
-  Json summary = {{"name", topic.name},
-                  {"id", stream::to_text(topic.id)},
-                  {"partition_count", partitions.size()},
-                  {"partitions_offline", offline},
-                  {"size_bytes", sum.size_bytes},
-                  {"archived_bytes", sum.archived_bytes},
-                  {"record_count", records},
-                  {"compacted", settings && settings->compaction},
-                  {"records_in", sum.records_in},
-                  {"bytes_in", sum.bytes_in},
-                  {"bytes_out", sum.bytes_out},
-                  {"replicas", replication.replicas},
-                  {"write_quorum", replication.write_quorum},
-                  {"read_quorum", replication.read_quorum},
-                  {"partitions_under_replicated", under_replicated},
-                  {"partitions_damaged", std::ranges::count_if(partitions, is_damaged)}};
-  if (held_back > 0) summary["held_back"] = held_back;
-  if (settings && settings->deletes &&
-      exchange.caller.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
-    summary["retention_ms"] = settings->retention.age.count();
-    summary["retention_bytes"] = settings->retention.bytes;
+Json topic_summary(const stream::TopicReport& topic) {
+  Json summary = {
+      {"name", topic.name},
+      {"id", stream::to_text(topic.id)},
+      {"partition_count", topic.partitions.size()},
+      {"partitions_offline", topic.offline},
+      {"size_bytes", total_json(topic.size_bytes)},
+      {"archived_bytes", total_json(topic.archived_bytes)},
+      {"record_count", total_json(topic.offsets)},
+      {"compacted", topic.is_compacted},
+      {"records_in", total_json(topic.records_in)},
+      {"bytes_in", total_json(topic.bytes_in)},
+      {"bytes_out", total_json(topic.bytes_out)},
+      {"traffic_id", topic.counted_by ? Json(revision_of(Json(*topic.counted_by))) : Json(nullptr)},
+      {"replicas", topic.replicas},
+      {"write_quorum", topic.write_quorum},
+      {"read_quorum", topic.read_quorum},
+      {"partitions_under_replicated", topic.under_replicated},
+      {"partitions_damaged", topic.damaged},
+      {"partitions_moving", topic.moving}};
+  if (topic.held_back.known > 0) summary["held_back"] = topic.held_back.known;
+  if (topic.retention) {
+    summary["retention_ms"] = topic.retention->age.count();
+    summary["retention_bytes"] = topic.retention->bytes;
   }
   return summary;
 }
 
-Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
-                  const Descriptions& described) {
-  const auto replication = stream::describe_replication(exchange.service(), topic);
-  Json partitions = Json::array();
-  for (const stream::PartitionDescription& one : described) {
-    const auto& placed = replication.partitions.at(partitions.size());
-    Json entry = {{"partition", one.id.partition},
-                  {"start_offset", one.log_start_offset},
-                  {"end_offset", one.high_watermark},
-                  {"size_bytes", one.size_bytes},
-                  {"archived_bytes", one.archived_bytes},
-                  {"leader", placed.leader ? Json(*placed.leader) : Json(nullptr)},
-                  {"replicas", replicas_json(placed)}};
-    if (!one.status.ok()) entry["error"] = Failure(one.status).message;
-    if (one.held_back() > 0) entry["held_back"] = one.held_back();
-    if (is_damaged(one)) entry["damage"] = split_at(one.status.message, '\n');
-    partitions.push_back(std::move(entry));
+Json partition_detail(const stream::PartitionReport& one) {
+  const auto size = [](std::int64_t count) { return count < 0 ? Json(nullptr) : Json(count); };
+  Json entry = {{"partition", one.index},
+                {"start_offset", one.start_offset},
+                {"end_offset", one.end_offset},
+                {"size_bytes", size(one.size_bytes)},
+                {"archived_bytes", size(one.archived_bytes)},
+                {"leader", one.placement.leader ? Json(*one.placement.leader) : Json(nullptr)},
+                {"replicas", replicas_json(one.placement)}};
+  if (one.move) {
+    entry["moving"] = true;
+    entry["adding"] = one.move->adding;
+    entry["removing"] = one.move->removing;
   }
+  if (!one.status.ok()) entry["error"] = Failure(one.status).message;
+  if (one.held_back > 0) entry["held_back"] = one.held_back;
+  if (!one.damage.empty()) entry["damage"] = split_at(one.damage, '\n');
+  return entry;
+}
+
+Json topic_detail(const Exchange& exchange, const stream::MeasuredTopic& measured) {
+  const stream::Viewer viewer = auth::viewer_of(exchange.caller);
+  const stream::TopicReport topic = stream::report_topic(exchange.service(), measured, viewer);
+  Json partitions = Json::array();
+  for (const stream::PartitionReport& one : topic.partitions)
+    partitions.push_back(partition_detail(one));
   Json config = Json::array();
-  if (exchange.caller.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
-    for (const stream::ConfigEntry& entry : exchange.catalog().describe_config(topic))
+  if (const auto settings = stream::report_settings(exchange.catalog(), *measured.metadata, viewer))
+    for (const stream::ConfigEntry& entry : *settings)
       config.push_back({{"name", entry.name},
                         {"value", entry.value},
                         {"default_value", entry.default_value},
                         {"is_default", entry.source != stream::ConfigSource::topic},
                         {"help", std::string(entry.help)}});
-  }
-  Json detail = topic_summary(exchange, topic, replication, described);
+  Json detail = topic_summary(topic);
   detail["partitions"] = std::move(partitions);
   detail["config"] = std::move(config);
   return detail;
@@ -153,25 +143,15 @@ std::string creation_field(stream::Errc code) {
 }  // namespace
 
 void list_topics(Exchange& exchange) {
-  std::vector<stream::TopicPtr> topics = exchange.catalog().topics();
-  std::erase_if(topics, [&](const stream::TopicPtr& topic) {
-    return !exchange.caller.allows(Operation::describe, ResourceType::topic, topic->name);
-  });
-  std::vector<stream::TopicPartition> all;
-  for (const stream::TopicPtr& topic : topics)
-    for (stream::TopicPartition& one : stream::partitions_of(*topic)) all.push_back(std::move(one));
-  const auto described = [&exchange, topics](const Descriptions& partitions) {
+  const stream::Viewer viewer = auth::viewer_of(exchange.caller);
+  const auto measured = [&exchange, viewer](const MeasuredTopics& topics) {
     Json list = Json::array();
-    std::span<const stream::PartitionDescription> rest(partitions);
-    for (const stream::TopicPtr& topic : topics) {
-      list.push_back(topic_summary(exchange, *topic,
-                                   stream::describe_replication(exchange.service(), *topic),
-                                   rest.first(topic->partitions.size())));
-      rest = rest.subspan(topic->partitions.size());
-    }
+    for (const stream::MeasuredTopic& one : topics)
+      list.push_back(topic_summary(stream::report_topic(exchange.service(), one, viewer)));
     exchange.respond(200, {{"topics", std::move(list)}});
   };
-  exchange.send(stream::DescribePartitions{std::move(all), false}, described);
+  stream::measure_topics(exchange.service(), stream::visible_topics(exchange.catalog(), viewer),
+                         stream::Reach::all, exchange.then<MeasuredTopics>(measured));
 }
 
 void create_topic(Exchange& exchange) {
@@ -190,12 +170,11 @@ void create_topic(Exchange& exchange) {
 void get_topic(Exchange& exchange) {
   const stream::TopicPtr topic =
       exchange.find_topic(Operation::describe, exchange.variable("topic"));
-  const auto described = [&exchange, topic](const Descriptions& partitions) {
-    exchange.respond(
-        200,
-        topic_detail(exchange, *stream::latest_metadata(exchange.service(), topic), partitions));
+  const auto measured = [&exchange](const MeasuredTopics& topics) {
+    exchange.respond(200, topic_detail(exchange, topics.front()));
   };
-  exchange.send(stream::DescribePartitions{stream::partitions_of(*topic), false}, described);
+  stream::measure_topics(exchange.service(), {topic}, stream::Reach::all,
+                         exchange.then<MeasuredTopics>(measured));
 }
 
 void delete_topic(Exchange& exchange) {

@@ -8,6 +8,7 @@
 #include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/disk.hpp"
 #include "kafka/wire/queues.hpp"
+#include "kafka/wire/reports.hpp"
 #include "kafka/wire/search.hpp"
 
 namespace varve::inline v0::kafka {
@@ -115,6 +116,13 @@ void handle(Call& call, wire::VarveResendRequest& request, wire::VarveResendResp
 
 // queue_work.cpp
 void handle(Call& call, wire::VarveWorkRequest& request, wire::VarveWorkResponse& response);
+
+// reports.cpp
+void handle(Call& call, wire::VarveTopicsRequest& request, wire::VarveTopicsResponse& response);
+void handle(Call& call, wire::VarveGroupsRequest& request, wire::VarveGroupsResponse& response);
+void handle(Call& call, wire::VarveResetPlanRequest& request,
+            wire::VarveResetPlanResponse& response);
+void handle(Call& call, wire::VarveResetRequest& request, wire::VarveResetResponse& response);
 
 // share_fetch.cpp
 void handle(Call& call, wire::ShareFetchRequest& request, wire::ShareFetchResponse& response);

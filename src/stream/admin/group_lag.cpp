@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "stream/admin/topic_replication.hpp"
+#include "stream/admin/topic_report.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
@@ -16,7 +17,8 @@ namespace varve::inline v0::stream {
 namespace {
 
 struct GroupPositions {
-  FetchOffsetsResult committed{};
+  GroupDescription description{};
+  std::vector<CommittedOffset> committed{};
   std::optional<std::vector<ShareProgress>> shares{};  // of a share group; sorted
   bool starts_at_end = false;
 };
@@ -37,12 +39,14 @@ PartitionLag lag_of(const CommittedOffset& committed, const GroupPositions& grou
           std::min(lag, partition.held_back())};
 }
 
-std::set<std::string> assigned_topics(const GroupDescription& group) {
+std::set<std::string> topics_of_members(const GroupDescription& group) {
   std::set<std::string> topics;
   if (group.protocol_type != "consumer") return topics;
-  for (const MemberDescription& member : group.members)
-    if (const auto assigned = decode_assignment(member.assignment))
-      for (const TopicPartition& id : *assigned) topics.insert(id.topic);
+  for (const MemberDescription& member : group.members) {
+    for (const TopicPartition& id : assignment_in(group, member)) topics.insert(id.topic);
+    if (const auto subscribed = decode_subscription(member.metadata))
+      topics.insert(subscribed->begin(), subscribed->end());
+  }
   return topics;
 }
 
@@ -61,38 +65,57 @@ void add_uncommitted(const Catalog& catalog, std::set<std::string> topics,
   std::ranges::sort(offsets, {}, &CommittedOffset::partition);
 }
 
-void add_share_progress(Service& service, const std::string& name, FetchOffsetsResult committed,
+MemberDescription as_consumer(const ShareMember& member) {
+  std::vector<TopicPartition> assigned;
+  for (const SharedTopic& topic : member.assignment)
+    for (const std::int32_t index : topic.partitions) assigned.push_back({topic.name, index});
+  MemberDescription consumer{member.id, std::nullopt, member.client_id, member.client_host};
+  consumer.assignment = encode_assignment(std::move(assigned));
+  return consumer;
+}
+
+void add_share_progress(Service& service, const std::string& name, GroupPositions found,
                         Done<GroupPositions> done) {
-  auto described = [&service, name, all = std::move(committed),
+  auto described = [&service, name, all = std::move(found),
                     done = std::move(done)](ShareGroupDescription group) mutable {
     // It may have been deleted meanwhile.
-    if (group.status.code != Errc::group_id_not_found) all.error = group.status.code;
+    if (group.status.code != Errc::group_id_not_found) all.description.error = group.status.code;
+    all.description.members.clear();
+    for (const ShareMember& member : group.members)
+      all.description.members.push_back(as_consumer(member));
     const Catalog& catalog = service.catalog();
     std::set<std::string> topics = stored_queue_topics(catalog, name);
     for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
-    add_uncommitted(catalog, std::move(topics), all.offsets);
-    done({std::move(all), std::move(group.progress),
-          group_settings(catalog, name).start == ListOffset::latest});
+    add_uncommitted(catalog, std::move(topics), all.committed);
+    all.shares = std::move(group.progress);
+    all.starts_at_end = group_settings(catalog, name).start == ListOffset::latest;
+    done(std::move(all));
   };
   service.send(DescribeShareGroup{name}, std::move(described));
 }
 
 void fetch_group_positions(Service& service, const std::string& name, Done<GroupPositions> done) {
   auto fetched = [&service, name, done = std::move(done)](FetchOffsetsResult found) {
-    if (found.error != Errc::none) return done({std::move(found)});
-    service.send(DescribeGroup{name}, [&service, name, done, all = std::move(found)](
-                                          const GroupDescription& group) mutable {
-      if (group.protocol_type == "share")
+    if (found.error != Errc::none) return done({{name, found.error}});
+    service.send(DescribeGroup{name}, [&service, name, done, offsets = std::move(found.offsets)](
+                                          GroupDescription group) mutable {
+      GroupPositions all{std::move(group), std::move(offsets)};
+      if (all.description.protocol_type == "share")
         return add_share_progress(service, name, std::move(all), done);
-      all.error = group.error;
-      add_uncommitted(service.catalog(), assigned_topics(group), all.offsets);
-      done({std::move(all)});
+      add_uncommitted(service.catalog(), topics_of_members(all.description), all.committed);
+      done(std::move(all));
     });
   };
   service.send(FetchOffsets{.group = name, .patience = Patience::report}, std::move(fetched));
 }
 
 }  // namespace
+
+std::vector<TopicPartition> assignment_in(const GroupDescription& group,
+                                          const MemberDescription& member) {
+  if (group.protocol_type != "consumer" && group.protocol_type != "share") return {};
+  return decode_assignment(member.assignment).value_or(std::vector<TopicPartition>());
+}
 
 ShareProgress share_progress_in(const std::vector<ShareProgress>& known,
                                 const PartitionDescription& partition, bool starts_at_end) {
@@ -118,26 +141,38 @@ void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> 
              [done = std::move(done)](auto lags) { done(std::move(lags.front())); });
 }
 
-void group_lags(Service& service, std::vector<std::string> groups,
+void group_lags(Service& service, const std::vector<std::string>& groups,
                 Done<std::vector<Listing<PartitionLag>>> done) {
-  auto describe = [&service, done = std::move(done)](std::vector<GroupPositions> found) {
-    DescribePartitions request;
+  measure_groups(service, groups, Reach::all,
+                 [done = std::move(done)](std::vector<MeasuredGroup> measured) {
+                   std::vector<Listing<PartitionLag>> lags;
+                   lags.reserve(measured.size());
+                   for (MeasuredGroup& one : measured)
+                     lags.push_back({one.description.error, std::move(one.partitions)});
+                   done(std::move(lags));
+                 });
+}
+
+void measure_groups(Service& service, const std::vector<std::string>& groups, Reach reach,
+                    Done<std::vector<MeasuredGroup>> done) {
+  auto describe = [&service, reach, done = std::move(done)](std::vector<GroupPositions> found) {
+    std::vector<TopicPartition> partitions;
     std::map<TopicPartition, std::size_t> places;
     for (const GroupPositions& group : found)
-      for (const CommittedOffset& one : group.committed.offsets)
+      for (const CommittedOffset& one : group.committed)
         if (places.try_emplace(one.partition, places.size()).second)
-          request.partitions.push_back(one.partition);
+          partitions.push_back(one.partition);
     auto finish = [found = std::move(found), places = std::move(places),
-                   done](const std::vector<PartitionDescription>& described) {
-      std::vector<Listing<PartitionLag>> lags;
-      for (const GroupPositions& group : found) {
-        lags.push_back({group.committed.error});
-        for (const CommittedOffset& one : group.committed.offsets)
-          lags.back().items.push_back(lag_of(one, group, described[places.at(one.partition)]));
+                   done](const std::vector<PartitionDescription>& described) mutable {
+      std::vector<MeasuredGroup> all;
+      for (GroupPositions& group : found) {
+        all.push_back({std::move(group.description)});
+        for (const CommittedOffset& one : group.committed)
+          all.back().partitions.push_back(lag_of(one, group, described[places.at(one.partition)]));
       }
-      done(std::move(lags));
+      done(std::move(all));
     };
-    service.send(std::move(request), std::move(finish));
+    measure_partitions(service, partitions, reach, std::move(finish));
   };
   const Gather<GroupPositions> fetched(groups.size(), std::move(describe));
   for (std::size_t i = 0; i < groups.size(); ++i)

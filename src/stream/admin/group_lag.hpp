@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/admin/report_terms.hpp"
 #include "stream/api/service.hpp"
 
 namespace varve::inline v0::stream {
@@ -13,9 +14,20 @@ struct PartitionLag {
   TopicPartition partition{};
   std::int64_t committed = -1;       // -1: none yet
   std::int64_t high_watermark = -1;  // -1: the partition is offline
-  std::int64_t lag = 0;
-  std::int64_t held_back = 0;  // the part of the lag that is behind an open transaction
+  std::int64_t lag = -1;             // likewise
+  std::int64_t held_back = 0;        // the part of the lag that is behind an open transaction
 };
+
+struct MeasuredGroup {
+  // Its error is the first of the coordinator's. A share group's members have the assignments of
+  // consumers.
+  GroupDescription description{};
+  std::vector<PartitionLag> partitions{};
+};
+
+// Empty for a protocol whose assignments have their own form.
+std::vector<TopicPartition> assignment_in(const GroupDescription& group,
+                                          const MemberDescription& member);
 
 // A share group's progress in an online partition; before its first fetch, where it will begin.
 // `known` is sorted. A partition that was added to one of its topics is read from its first record.
@@ -31,7 +43,10 @@ std::int64_t share_lag(const ShareProgress& progress, const PartitionDescription
 // `done` is called as by Service, which must live until then.
 VARVE_EXPORT void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done);
 // The same for several groups, in their order. Each partition is asked once.
-VARVE_EXPORT void group_lags(Service& service, std::vector<std::string> groups,
+VARVE_EXPORT void group_lags(Service& service, const std::vector<std::string>& groups,
                              Done<std::vector<Listing<PartitionLag>>> done);
+// The same with their members, for report_group().
+VARVE_EXPORT void measure_groups(Service& service, const std::vector<std::string>& groups,
+                                 Reach reach, Done<std::vector<MeasuredGroup>> done);
 
 }  // namespace varve::inline v0::stream

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "stream/base/executor.hpp"
+#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -11,6 +14,8 @@ namespace {
 std::int64_t reset_offset(const PartitionReset& at, ResetTarget target) {
   if (target.kind == ResetTarget::Kind::earliest) return at.start;
   if (target.kind == ResetTarget::Kind::offset) return std::clamp(target.value, at.start, at.end);
+  if (target.kind == ResetTarget::Kind::before_end)
+    return at.end - std::clamp<std::int64_t>(target.value, 0, at.end - at.start);
   if (target.kind != ResetTarget::Kind::shift) return at.end;
   const std::int64_t from = std::clamp(at.committed, at.start, at.end);
   return from + std::clamp(target.value, at.start - from, at.end - from);
@@ -43,6 +48,16 @@ void plan_partition_reset(Service& service, const CommittedOffset& committed,
   service.send(ListOffset{log.id, std::max<std::int64_t>(target.value, 0)}, std::move(found));
 }
 
+Status first_reset_refusal(const std::vector<PartitionReset>& plan) {
+  for (const PartitionReset& one : plan) {
+    if (one.status.ok()) continue;
+    const Status& why = one.status;
+    const std::string cause = why.message.empty() ? why.error().code().message() : why.message;
+    return {why.code, fmt::format("{}: {}", some_partitions(1, one.partition), cause)};
+  }
+  return {};
+}
+
 }  // namespace
 
 void plan_offset_reset(Service& service, std::string group, GroupType type,
@@ -63,6 +78,29 @@ void plan_offset_reset(Service& service, std::string group, GroupType type,
     service.send(fetch, std::move(fetched));
   };
   service.send(DescribePartitions{partitions, false}, std::move(described));
+}
+
+GroupType type_to_reset(const Catalog& catalog, const GroupDescription& group) {
+  const bool is_share = group.state == GroupState::dead ? has_share_settings(catalog, group.group)
+                                                        : group.protocol_type == "share";
+  return is_share ? GroupType::share : GroupType::classic;
+}
+
+void plan_group_reset(Service& service, const std::string& group,
+                      std::vector<TopicPartition> partitions, ResetTarget target,
+                      Done<GroupReset> done) {
+  auto described = [&service, partitions = std::move(partitions), target,
+                    done = std::move(done)](const GroupDescription& found) {
+    if (found.error != Errc::none) return done({found.error});
+    const GroupType type = type_to_reset(service.catalog(), found);
+    const bool has_members = found.state != GroupState::dead && found.state != GroupState::empty;
+    plan_offset_reset(service, found.group, type, partitions, target,
+                      [type, has_members, done](std::vector<PartitionReset> plan) {
+                        Status refusal = first_reset_refusal(plan);
+                        done({Errc::none, std::move(refusal), type, has_members, std::move(plan)});
+                      });
+  };
+  service.send(DescribeGroup{group}, std::move(described));
 }
 
 }  // namespace varve::inline v0::stream

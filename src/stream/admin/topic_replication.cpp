@@ -53,13 +53,14 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
 
 TopicReplication describe_replication(const Service& service, const TopicMetadata& topic) {
   TopicReplication all;
-  all.replicas = topic.partitions.empty() ? 1 : topic.partitions.front().factor;
-  // The lowest that is in force. A default can differ between partitions while they move.
+  // The lowest that are in force. Partitions can differ, and a default quorum does while they move.
   all.write_quorum = least_write_quorum(topic.config, service.options());
   if (!topic.partitions.empty()) {
-    const auto lowest =
-        std::ranges::min_element(topic.partitions, {}, &PartitionMetadata::write_quorum);
-    all.write_quorum = std::max(all.write_quorum, lowest->write_quorum);
+    const auto lowest = [&](std::uint32_t PartitionMetadata::*count) {
+      return *std::ranges::min_element(topic.partitions, {}, count).*count;
+    };
+    all.replicas = lowest(&PartitionMetadata::factor);
+    all.write_quorum = std::max(all.write_quorum, lowest(&PartitionMetadata::write_quorum));
   }
   all.read_quorum = read_quorum_of(all.replicas, all.write_quorum);
 

@@ -178,7 +178,8 @@ Findings lag_findings(const std::vector<std::string>& groups,
   for (std::size_t i = 0; i < groups.size(); ++i) {
     if (lags[i].error != Errc::none) return {failed_check("groups", to_text(lags[i].error))};
     std::int64_t unread = 0;
-    for (const PartitionLag& one : lags[i].items) unread += one.committed < 0 ? one.lag : 0;
+    for (const PartitionLag& one : lags[i].items)
+      if (one.committed < 0 && one.lag > 0) unread += one.lag;
     if (unread == 0) continue;
     all.emplace_back(checks::never_committed,
                      fmt::format("group '{}' has a lag of {} in partitions without a first commit",
