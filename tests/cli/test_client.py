@@ -205,6 +205,17 @@ class MovingLeaders(CommandTest):
         self.assertEqual(len(trimmed), 1)
 
 
+class FrozenNode(CommandTest):
+    def test_reports_come_from_a_node_that_answers(self):
+        cluster = self.enterContext(Cluster(3))
+        cluster.wait_healthy()
+        self.address = cluster.bootstrap
+        self.varve("topic create t")
+        cluster.wait_healthy()
+        cluster.nodes[0].process.send_signal(signal.SIGSTOP)
+        self.assertEqual(self.column("topic list", "replicas"), [3])
+
+
 class Operations(CommandTest):
     def audited(self, server, action):
         return [(one["resource"], one["details"]) for one in server.events("audit")
@@ -365,7 +376,8 @@ class Causes(CommandTest):
         closed.bind(("127.0.0.1", 0))
         advertised = f"127.0.0.1:{closed.getsockname()[1]}"
         self.serve({}, ["--advertise", advertised])
-        self.assertIn(advertised, self.refused("topic create t --timeout 2s", "--advertise"))
+        self.varve("topic create t")  # it asks only the given address
+        self.assertIn(advertised, self.refused("consume t --timeout 2s", "--advertise"))
 
     def test_a_broker_that_takes_no_more_connections(self):
         self.serve({"kafka.connections_max": 1})
@@ -376,7 +388,8 @@ class Causes(CommandTest):
 
     def test_a_command_without_descriptors(self):
         self.serve()
-        self.refused("topic create t --timeout 1s", "this command has run out of file descriptors",
+        self.varve("topic create t")
+        self.refused("consume t --timeout 1s", "this command has run out of file descriptors",
                      preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (7, 7)))
 
 

@@ -11,6 +11,7 @@ find_package(re2 MODULE REQUIRED)
 add_library(
   varve_cli_client OBJECT
   acl.cpp
+  admin_client.cpp
   batch_sender.cpp
   broker_status.cpp
   client.cpp
@@ -24,6 +25,7 @@ add_library(
   findings.cpp
   disk.cpp
   group.cpp
+  group_delete.cpp
   health.cpp
   held_back.cpp
   job_process.cpp
@@ -44,11 +46,9 @@ add_library(
   report.cpp
   scram.cpp
   search.cpp
-  share_group.cpp
   topic.cpp
   topic_configs.cpp
   topic_plan.cpp
-  topic_replicas.cpp
   topic_selection.cpp
   topic_trim.cpp
   topic_watch.cpp

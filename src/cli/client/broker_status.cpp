@@ -55,6 +55,23 @@ Result<bool> await_broker_start(const Connection& connection) {
   }
 }
 
+bool put_best_broker_first(Connection& connection) {
+  auto& brokers = connection.brokers;
+  if (brokers.size() == 1) return false;
+  auto best = brokers.end();
+  Connection one = connection;
+  for (auto broker = brokers.begin(); broker != brokers.end(); ++broker) {
+    one.brokers = {*broker};
+    const auto status = ask_broker_status(one);
+    if (!status || !status->has_joined) continue;
+    if (best == brokers.end() || status->outage.empty()) best = broker;
+    if (status->outage.empty()) break;
+  }
+  if (best == brokers.end()) return false;
+  std::rotate(brokers.begin(), best, brokers.end());
+  return true;
+}
+
 Exit explaining_outage(const Connection& connection,
                        const std::function<Exit(const Connection&)>& run) {
   const Exit exit = run(connection);

@@ -90,11 +90,6 @@ int accept_partial_chain(rd_kafka_t*, const char*, std::int32_t, int* error, int
 
 }  // namespace
 
-void set_validate_only(rd_kafka_AdminOptions_t* options, bool dry_run) {
-  std::array<char, 256> why{};
-  rd_kafka_AdminOptions_set_validate_only(options, dry_run ? 1 : 0, why.data(), why.size());
-}
-
 KafkaPartitions to_kafka(const PartitionOffsets& offsets) {
   KafkaPartitions list(rd_kafka_topic_partition_list_new(static_cast<int>(offsets.size())));
   for (const auto& [id, offset] : offsets)
@@ -225,23 +220,14 @@ Result<void> Client::wait_for_broker() {
 }
 
 Result<KafkaEvent> Client::request(std::string_view what, const Send& send) const {
-  return await(what, start(send));
-}
-
-KafkaQueue Client::start(const Send& send) const {
   const Owned<rd_kafka_AdminOptions_t, rd_kafka_AdminOptions_destroy> options(
       rd_kafka_AdminOptions_new(handle(), RD_KAFKA_ADMIN_OP_ANY));
   std::array<char, 256> why{};
   const int timeout = std::min(timeout_ms(), admin_timeout_ms_max);
   rd_kafka_AdminOptions_set_request_timeout(options.get(), timeout, why.data(), why.size());
   rd_kafka_AdminOptions_set_operation_timeout(options.get(), timeout, why.data(), why.size());
-  KafkaQueue queue(rd_kafka_queue_new(handle()));
+  const KafkaQueue queue(rd_kafka_queue_new(handle()));
   send(options.get(), queue.get());
-  return queue;
-}
-
-Result<KafkaEvent> Client::await(std::string_view what, const KafkaQueue& queue) const {
-  const int timeout = std::min(timeout_ms(), admin_timeout_ms_max);
   KafkaEvent event(rd_kafka_queue_poll(queue.get(), timeout + 5000));
   if (!event) return failure(what, RD_KAFKA_RESP_ERR__TIMED_OUT);
   if (const auto code = rd_kafka_event_error(event.get()); code != RD_KAFKA_RESP_ERR_NO_ERROR)

@@ -42,14 +42,6 @@ std::span<T> span_of(T* first, int count) {
   return {first, static_cast<std::size_t>(count)};
 }
 
-// The array that an accessor such as rd_kafka_CreateTopics_result_topics returns.
-template <class T, class Source>
-std::span<T> span_of(T* (*accessor)(const Source*, std::size_t*), const Source* source) {
-  std::size_t count = 0;
-  T* const first = accessor(source, &count);
-  return {first, count};
-}
-
 struct TopicPartition {
   std::string topic{};
   std::int32_t partition = 0;
@@ -65,9 +57,6 @@ KafkaPartitions to_kafka(const PartitionOffsets& offsets);
 // Fails with the first error of a partition. `list` may be null.
 Result<PartitionOffsets> from_kafka(const rd_kafka_topic_partition_list_t* list,
                                     std::string_view what);
-
-// With `dry_run`, the broker checks a request to create or alter a topic, and changes nothing.
-void set_validate_only(rd_kafka_AdminOptions_t* options, bool dry_run);
 
 // For one thread. Objects made from a client must be destroyed before it.
 class Client {
@@ -98,9 +87,6 @@ class Client {
   // Sends the admin request that `send` makes, and waits for its result. `what` starts errors.
   using Send = std::function<void(rd_kafka_AdminOptions_t*, rd_kafka_queue_t*)>;
   Result<KafkaEvent> request(std::string_view what, const Send& send) const;
-  // Its two halves, for several requests at once.
-  KafkaQueue start(const Send& send) const;
-  Result<KafkaEvent> await(std::string_view what, const KafkaQueue& queue) const;
 
   // kafka_error(), but the cause of a timeout or storage error comes from diagnose().
   Error failure(std::string_view what, rd_kafka_resp_err_t code, const char* detail = nullptr,

@@ -11,6 +11,7 @@ void add_search_command(Command& varve);
 void add_topic_commands(Command& varve);
 void add_topic_trim_command(Command& topic);
 void add_group_commands(Command& varve);
+void add_group_delete_command(Command& group);
 void add_queue_commands(Command& varve);
 void add_queue_work_command(Command& queue);
 void add_acl_commands(Command& varve);

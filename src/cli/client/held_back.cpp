@@ -2,58 +2,46 @@
 
 #include <algorithm>
 #include <chrono>
-#include <limits>
 #include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "cli/words.hpp"
-#include "damage.hpp"
 #include "diagnosis.hpp"
 #include "findings.hpp"
-#include "kafka/wire/records.hpp"
+#include "kafka/wire/reports.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
 
-PartitionOffsets listed_ends(WireClient& leader, const wire::ListOffsetsRequest& request) {
-  PartitionOffsets ends;
-  const auto response = leader.call(request, 2);
-  if (!response) return ends;
+// By topic, the hidden offsets of the partitions that are blocked at their offset in `positions`.
+std::map<std::string, std::uint64_t> hidden_after(const Connection& connection,
+                                                  const PartitionOffsets& positions) {
+  wire::VarveTopicsRequest request{.with_partitions = true, .awaits_leaders = false};
+  auto& names = request.names.emplace();
+  for (const auto& [id, offset] : positions)
+    if (names.empty() || names.back() != id.topic) names.push_back(id.topic);
+  std::map<std::string, std::uint64_t> hidden;
+  if (names.empty()) return hidden;
+  const auto client = WireClient::connect(for_probes(connection));
+  if (!client.has_value()) return hidden;
+  const auto response = (*client)->call(std::move(request), 0);
+  if (!response) return hidden;
   for (const auto& topic : response->topics)
     for (const auto& one : topic.partitions)
-      if (one.error == wire::Code::none) ends[{topic.name, one.index}] = one.offset;
-  return ends;
+      if (const auto at = positions.find({topic.name, one.index});
+          at != positions.end() && one.held_back > 0 &&
+          one.end_offset - one.held_back <= at->second)
+        hidden[topic.name] += static_cast<std::uint64_t>(one.held_back);
+  return hidden;
 }
 
-// The number of hidden offsets in each blocked partition.
-PartitionOffsets find_held_back(Connection connection, const PartitionOffsets& positions) {
-  PartitionOffsets held;
-  const auto metadata = metadata_of(connection, positions);
-  if (!metadata) return held;
-  for (const auto& broker : metadata->brokers) {
-    wire::ListOffsetsRequest request;
-    for (const auto& topic : metadata->topics) {
-      wire::Topic<wire::ListOffsetsRequest::Partition> led{topic.name.value_or("")};
-      for (const auto& one : topic.partitions)
-        if (one.leader == broker.id && positions.contains({led.name, one.index}))
-          led.partitions.push_back({.index = one.index, .timestamp = RD_KAFKA_OFFSET_END});
-      if (!led.partitions.empty()) request.topics.push_back(std::move(led));
-    }
-    if (request.topics.empty()) continue;
-    connection.brokers = {{broker.host, std::to_string(broker.port)}};
-    const auto leader = WireClient::connect(connection);
-    if (!leader) continue;
-    // In this order, records that arrive between the two requests do not look hidden.
-    PartitionOffsets ends = listed_ends(**leader, request);
-    request.isolation = 1;
-    for (const auto& [id, stable] : listed_ends(**leader, request))
-      if (stable < ends[id] && positions.contains(id) && stable <= positions.at(id))
-        held[id] = ends[id] - stable;
-  }
-  return held;
+std::set<std::string> topics_among(const std::map<std::string, std::uint64_t>& hidden) {
+  std::set<std::string> topics;
+  for (const auto& entry : hidden) topics.insert(entry.first);
+  return topics;
 }
 
 // Includes the findings that the check could not run.
@@ -74,11 +62,12 @@ Result<Findings> transaction_findings_of(Connection connection,
   return std::move(response->findings);
 }
 
-std::set<std::string> show_findings_about(const Connection& connection,
-                                          const PartitionOffsets& held, std::string_view flag) {
+}  // namespace
+
+std::set<std::string> warn_of_blocked_topics(const Connection& connection,
+                                             const std::set<std::string>& topics,
+                                             std::string_view flag) {
   // The broker's check sends requests to all leaders, so it is not asked without a reason.
-  std::set<std::string> topics;
-  for (const auto& [id, count] : held) topics.insert(id.topic);
   if (topics.empty()) return {};
   const std::string bypass = flag.empty() ? "" : fmt::format(", or add {}", flag);
   const Result<Findings> findings = transaction_findings_of(connection, topics);
@@ -102,30 +91,18 @@ std::set<std::string> show_findings_about(const Connection& connection,
   return warned;
 }
 
-}  // namespace
-
-PartitionOffsets held_back_in(const Client& client, const std::vector<std::string>& topics) {
-  Result<PartitionOffsets> positions = client.partitions(topics);
-  if (!positions || positions->empty()) return {};
-  for (auto& entry : *positions) entry.second = std::numeric_limits<std::int64_t>::max();
-  return find_held_back(for_probes(client.connection()), *positions);
-}
-
 std::set<std::string> warn_of_open_transactions(const Connection& connection,
                                                 const PartitionOffsets& positions,
                                                 std::string_view flag) {
-  if (positions.empty()) return {};
-  return show_findings_about(connection, find_held_back(for_probes(connection), positions), flag);
+  return warn_of_blocked_topics(connection, topics_among(hidden_after(connection, positions)),
+                                flag);
 }
 
 void tell_of_early_stop(const Connection& connection, const PartitionOffsets& ends,
                         std::string_view flag) {
-  if (ends.empty()) return;
-  const PartitionOffsets held = find_held_back(for_probes(connection), ends);
-  const std::set<std::string> warned = show_findings_about(connection, held, flag);
-  std::map<std::string, std::uint64_t> unread;
-  for (const auto& [id, count] : held)
-    if (!warned.contains(id.topic)) unread[id.topic] += static_cast<std::uint64_t>(count);
+  std::map<std::string, std::uint64_t> unread = hidden_after(connection, ends);
+  for (const std::string& topic : warn_of_blocked_topics(connection, topics_among(unread), flag))
+    unread.erase(topic);
   for (const auto& [topic, count] : unread)
     complain(
         fmt::format("stopped before the end of topic '{}': an open transaction holds back {}; "

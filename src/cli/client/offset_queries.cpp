@@ -84,19 +84,6 @@ PartitionOffsets offsets_from_leaders(const Client& client, const PartitionOffse
   return offsets;
 }
 
-PartitionOffsets archived_bytes_of(const Client& client, const PartitionOffsets& partitions) {
-  PartitionOffsets sizes;
-  const auto ask = [&](const TopicPartition& id,
-                       const wire::ListedOffset* answer) -> std::optional<OffsetQuery> {
-    if (answer == nullptr)
-      return OffsetQuery{.index = id.partition, .timestamp = -1, .with_archived_bytes = true};
-    if (answer->archived_bytes) sizes[id] = *answer->archived_bytes;
-    return std::nullopt;
-  };
-  query_leaders(client, partitions, ask);
-  return sizes;
-}
-
 TimeRangePlan::TimeRangePlan(const Client& client, const PartitionOffsets& begin, Timestamp from,
                              Timestamp until)
     : from_(from), until_(until) {

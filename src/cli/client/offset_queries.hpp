@@ -17,9 +17,6 @@ std::map<std::string, std::int32_t> partition_counts_of(const Client& client,
 PartitionOffsets offsets_from_leaders(const Client& client, const PartitionOffsets& partitions,
                                       std::int64_t time, bool committed);
 
-// The bytes in the tier store, for each partition that has answered.
-PartitionOffsets archived_bytes_of(const Client& client, const PartitionOffsets& partitions);
-
 // The offsets that can hold the timestamps in [from, until).
 class TimeRangePlan {
  public:

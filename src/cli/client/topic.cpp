@@ -2,26 +2,22 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
-#include "cli/common_flags.hpp"
+#include "admin_client.hpp"
 #include "cli/deletion.hpp"
-#include "client.hpp"
 #include "commands.hpp"
 #include "findings.hpp"
-#include "held_back.hpp"
-#include "offset_queries.hpp"
-#include "positions.hpp"
-#include "report.hpp"
+#include "kafka/wire/cluster.hpp"
+#include "kafka/wire/topics.hpp"
 #include "stream/topic/cleanup_policy.hpp"
 #include "stream/topic/quorum_preset.hpp"
 #include "topic_configs.hpp"
 #include "topic_plan.hpp"
-#include "topic_replicas.hpp"
 #include "topic_selection.hpp"
 
 namespace varve::cli {
@@ -41,6 +37,13 @@ struct TopicRequest {
   bool all_configs = false;
   bool dry_run = false;
 };
+
+Result<stream::Quorum> parse_quorum_preset(std::string_view text) {
+  std::string name = normalized(text);
+  if (name.ends_with("ised")) name[name.size() - 3] = 'z';
+  if (const auto preset = stream::find_quorum_preset(name)) return *preset;
+  return bad_value(text, "is not balanced, write-optimized or read-optimized");
+}
 
 // --retention and --retention-bytes.
 Command::Setter retention_setter(TopicRequest& request, const std::string& key) {
@@ -96,7 +99,11 @@ void add_config_flags(Command& command, TopicRequest& request) {
 TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replicas,
                                std::string_view policy = "delete", TopicConfigs own = {}) {
   TopicConfigs configs = request.configs;
-  if (request.preset) configs["write.quorum"] = write_quorum_setting(*request.preset, replicas);
+  if (request.preset) {
+    const auto quorum =
+        stream::preset_write_quorum(*request.preset, static_cast<std::uint32_t>(replicas));
+    configs["write.quorum"] = quorum ? std::to_string(*quorum) : "-1";
+  }
   if (!request.compact) return configs;
   for (const auto& [key, value] : configs) own[key] = value;
   configs.emplace("cleanup.policy", stream::has_retention_limit(request.configs)
@@ -105,34 +112,32 @@ TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replica
   return configs;
 }
 
-// Returns false for the error `tolerated`, and true for success.
-Result<bool> topic_outcome(std::span<const rd_kafka_topic_result_t*> results,
-                           const std::string& what,
-                           rd_kafka_resp_err_t tolerated = RD_KAFKA_RESP_ERR_NO_ERROR) {
-  if (results.size() != 1) return kafka_error(what, RD_KAFKA_RESP_ERR__BAD_MSG);
-  const rd_kafka_resp_err_t code = rd_kafka_topic_result_error(results[0]);
-  if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == tolerated)
-    return code == RD_KAFKA_RESP_ERR_NO_ERROR;
-  return kafka_error(what, code, rd_kafka_topic_result_error_string(results[0]));
+// For a request about one topic. Returns false for the error `tolerated`, and true for success.
+template <class Response>
+Result<bool> topic_outcome(const Result<Response>& response, const std::string& what,
+                           wire::Code tolerated = wire::Code::none) {
+  if (!response) return response.error();
+  if (response->topics.size() != 1) return invalid_response();
+  const auto& answer = response->topics.front();
+  if (answer.error != tolerated) VARVE_CLI_TRY(check_outcome(answer, what));
+  return answer.error == wire::Code::none;
 }
 
-// Replicas that are being added or removed make some partitions larger.
-int replication_factor(const rd_kafka_metadata_topic_t& topic) {
-  int least = 0;
-  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt))
-    if (least == 0 || partition.replica_cnt < least) least = partition.replica_cnt;
-  return least;
+Result<std::int64_t> count_brokers(AdminClient& client) {
+  const auto cluster =
+      client.send(wire::MetadataRequest{std::vector<wire::MetadataRequest::Entry>()}, 4);
+  if (!cluster) return cluster.error();
+  return std::ssize(cluster->brokers);
 }
 
 // The default shrinks to fit a small cluster, and kafka.replication_factor_max can accept more.
-void report_missing_copies(const Client& client, const TopicRequest& request, Report& report) {
+void report_missing_copies(AdminClient& client, const TopicRequest& request, int kept,
+                           Report& report) {
   // Scripts that accept the default rely on one line of output, and no warning.
   if (!request.replicas && !is_terminal(STDERR_FILENO)) return;
-  const Result<KafkaMetadata> metadata = client.topic(request.name);
-  if (!metadata.has_value()) return;
-  const int kept = replication_factor(*(*metadata)->topics);
   const auto wanted = static_cast<int>(request.replicas.value_or(3));
-  if (kept >= wanted || kept < (*metadata)->broker_cnt) return;
+  if (kept >= wanted) return;
+  if (const auto brokers = count_brokers(client); !brokers.has_value() || kept < *brokers) return;
   const std::string notice = fmt::format(
       "topic '{0}' keeps {1} {2} of each record instead of {3}; {3} copies need a cluster of {3} "
       "nodes",
@@ -142,48 +147,34 @@ void report_missing_copies(const Client& client, const TopicRequest& request, Re
 }
 
 // A broker puts its declaration of a topic first.
-Result<void> check_not_overridden(const Client& client, const std::string& name,
-                                  const TopicConfigs& asked) {
-  if (asked.empty()) return {};
-  const Result<DescribedConfigs> actual = configs_of(client, name);
-  if (!actual) return {};  // creating a topic takes another permission than this
-  for (const auto& [key, value] : actual->own)
-    if (asked.contains(key) && asked.at(key) != value)
+Result<void> check_not_overridden(const wire::CreatedTopic& topic, const TopicConfigs& asked) {
+  for (const wire::CreatedConfig& one : topic.configs)
+    if (one.source == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG && asked.contains(one.name) &&
+        asked.at(one.name) != one.value)
       return broker_error(
           fmt::format("topic '{}' has {}={} instead of {}, as the broker declares it; change "
                       "topics.declared, or run 'varve topic alter'",
-                      name, key, value, asked.at(key)));
+                      topic.name, one.name, one.value.value_or(""), asked.at(one.name)));
   return {};
 }
 
-Result<void> create_topic(const Client& client, const TopicRequest& request, Report& report) {
-  const std::string what = fmt::format("cannot create topic '{}'", request.name);
-  const auto or_default = [](std::optional<std::uint64_t> count) {
-    return count ? static_cast<int>(*count) : -1;
-  };
-  int replicas = or_default(request.replicas);
+Result<void> create_topic(AdminClient& client, const TopicRequest& request, Report& report) {
+  wire::CreateTopicsRequest creation{.validate_only = request.dry_run};
+  auto& topic = creation.topics.emplace_back(wire::CreateTopicsRequest::Entry{request.name});
+  if (request.partitions) topic.partitions = static_cast<wire::Int32>(*request.partitions);
+  if (request.replicas) topic.replicas = static_cast<wire::Int16>(*request.replicas);
   if (request.preset && !request.replicas) {
-    const Result<KafkaMetadata> metadata = client.all_topics();
-    if (!metadata.has_value()) return metadata.error();
-    replicas = std::min((*metadata)->broker_cnt, 3);
+    const auto brokers = count_brokers(client);
+    if (!brokers.has_value()) return brokers.error();
+    topic.replicas = static_cast<wire::Int16>(std::min<std::int64_t>(*brokers, 3));
   }
-  std::array<char, 256> why{};
-  const Owned<rd_kafka_NewTopic_t, rd_kafka_NewTopic_destroy> topic(rd_kafka_NewTopic_new(
-      request.name.c_str(), or_default(request.partitions), replicas, why.data(), why.size()));
-  if (!topic) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
-  const TopicConfigs configs = requested_configs(request, replicas);
+  const TopicConfigs configs = requested_configs(request, topic.replicas);
   announce_deletions(request.dry_run, {}, configs);
-  for (const auto& [key, value] : configs)
-    rd_kafka_NewTopic_set_config(topic.get(), key.c_str(), value.c_str());
-  const auto event = client.request(what, [&](auto* options, auto* queue) {
-    auto* one = topic.get();
-    set_validate_only(options, request.dry_run);
-    rd_kafka_CreateTopics(client.handle(), &one, 1, options, queue);
-  });
-  if (!event.has_value()) return event.error();
-  const Result<bool> created = topic_outcome(
-      span_of(rd_kafka_CreateTopics_result_topics, event->get()), what,
-      request.idempotent ? RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS : RD_KAFKA_RESP_ERR_NO_ERROR);
+  for (const auto& [key, value] : configs) topic.configs.push_back({key, value});
+  const auto response = client.send(creation, 5);
+  const Result<bool> created =
+      topic_outcome(response, fmt::format("cannot create topic '{}'", request.name),
+                    request.idempotent ? wire::Code::topic_already_exists : wire::Code::none);
   if (!created.has_value()) return created.error();
   if (request.dry_run && *created) {
     report.preview({{"topic", json_of(request.name)}, {"created", false}},
@@ -193,148 +184,135 @@ Result<void> create_topic(const Client& client, const TopicRequest& request, Rep
   report.item({{"topic", json_of(request.name)}, {"created", *created}},
               *created ? "created topic " + request.name : "topic " + request.name + " exists");
   if (!*created) return {};
-  report_missing_copies(client, request, report);
-  return check_not_overridden(client, request.name, configs);
+  report_missing_copies(client, request, response->topics[0].replicas, report);
+  return check_not_overridden(response->topics[0], configs);
 }
 
-Result<void> list_topics(const Client& client, const TopicRequest& request, Report& report) {
-  const Result<TopicFilter> matches = request.selection.filter();
+// The existing topics that `selection` matches, or all if it is empty. Ordered by name.
+Result<std::vector<ReportedTopic>> matching_topics(AdminClient& client,
+                                                   const TopicSelection& selection) {
+  const Result<TopicFilter> matches = selection.filter();
   if (!matches.has_value()) return matches.error();
-  const Result<KafkaMetadata> metadata = client.all_topics();
-  if (!metadata.has_value()) return metadata.error();
-  std::map<std::string, Json> sorted;
-  for (const auto& topic : span_of((*metadata)->topics, (*metadata)->topic_cnt))
-    sorted[topic.topic] = {{"topic", json_of(topic.topic)},
-                           {"partitions", topic.partition_cnt},
-                           {"replicas", replication_factor(topic)}};
-  Json topics = Json::array();
-  for (auto& [name, row] : sorted)
-    if (request.selection.words.empty() || (*matches)(name)) topics.push_back(std::move(row));
-  report.list(topics, {"topic", "partitions", "replicas"});
+  auto response = client.ask(wire::VarveTopicsRequest{});
+  if (!response) return response.error();
+  if (!selection.words.empty())
+    std::erase_if(response->topics, [&](const auto& one) { return !(*matches)(one.name); });
+  return std::move(response->topics);
+}
+
+// As TopicSelection::resolve().
+Result<std::vector<std::string>> selected_names(AdminClient& client, const TopicRequest& request) {
+  if (!request.selection.regex) return request.selection.words;
+  const auto topics = matching_topics(client, request.selection);
+  if (!topics) return topics.error();
+  if (topics->empty() && !request.idempotent) return request.selection.no_match();
+  std::vector<std::string> names;
+  for (const ReportedTopic& one : *topics) names.push_back(one.name);
+  return names;
+}
+
+Result<void> list_topics(AdminClient& client, const TopicRequest& request, Report& report) {
+  const auto topics = matching_topics(client, request.selection);
+  if (!topics) return topics.error();
+  Json rows = Json::array();
+  for (const ReportedTopic& one : *topics)
+    rows.push_back({{"topic", json_of(one.name)},
+                    {"partitions", one.partition_count},
+                    {"replicas", one.replicas}});
+  report.list(rows, {"topic", "partitions", "replicas"});
   return {};
 }
 
-Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRanges& ranges,
-                     const ReplicaLags& lags, const PartitionOffsets& archived) {
-  const auto ids = [](const std::int32_t* first, int count) {
-    return std::vector<std::int32_t>(first, first + count);
-  };
-  std::map<std::int32_t, Json> sorted;
-  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt)) {
-    const auto offset = [&](const PartitionOffsets& offsets) {
-      const auto found = offsets.find({topic.topic, partition.id});
-      return found == offsets.end() ? Json() : Json(found->second);
-    };
-    Json lag = Json::array();
-    for (const std::int32_t node : span_of(partition.replicas, partition.replica_cnt)) {
-      const auto found = lags.find({partition.id, node});
-      lag.push_back(found == lags.end() ? Json() : Json(found->second));
-    }
-    sorted[partition.id] = {{"partition", partition.id},
-                            {"leader", partition.leader < 0 ? Json() : Json(partition.leader)},
-                            {"replicas", ids(partition.replicas, partition.replica_cnt)},
-                            {"in_sync", ids(partition.isrs, partition.isr_cnt)},
-                            {"lag", lag},
-                            {"start_offset", offset(ranges.start)},
-                            {"end_offset", offset(ranges.end)},
-                            {"archived_bytes", offset(archived)}};
-  }
-  Json partitions = Json::array();
-  for (auto& entry : sorted) partitions.push_back(std::move(entry.second));
-  return partitions;
+bool is_held_back(const ReportedTopic& topic) {
+  return std::ranges::any_of(topic.partitions, [](const auto& one) { return one.held_back > 0; });
 }
 
-// Returns false, and adds nothing, if the topic has no records behind an open transaction.
-bool add_held_back(Json& partitions, const std::string& topic, const PartitionOffsets& held) {
-  const auto first = held.lower_bound({topic, 0});
-  if (first == held.end() || first->first.topic != topic) return false;
-  for (Json& row : partitions) {
-    const auto found = held.find({topic, row["partition"].get<std::int32_t>()});
-    row["held_back"] = found == held.end() ? std::int64_t{0} : found->second;
+Json partitions_json(const ReportedTopic& topic) {
+  const bool is_held = is_held_back(topic);
+  Json rows = Json::array();
+  for (const auto& one : topic.partitions) {
+    Json lags = Json::array();
+    for (const std::int64_t lag : one.lags) lags.push_back(known_json(lag));
+    Json row = {{"partition", one.index},
+                {"leader", known_json(one.leader)},
+                {"replicas", one.replicas},
+                {"in_sync", one.in_sync},
+                {"lag", lags},
+                {"start_offset", known_json(one.start_offset)},
+                {"end_offset", known_json(one.end_offset)},
+                {"archived_bytes", known_json(one.archived_bytes)},
+                {"moving", one.moving},
+                {"adding", one.adding},
+                {"removing", one.removing}};
+    if (is_held) row["held_back"] = known_json(one.held_back);
+    rows.push_back(std::move(row));
   }
-  return true;
+  return rows;
 }
 
-// Adds the ends of its partitions to `ends`.
-Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report,
-                            const TopicFindings& diagnosis, const PartitionOffsets& held,
-                            PartitionOffsets& ends) {
-  const Result<KafkaMetadata> metadata = client.topic(request.name);
-  if (!metadata.has_value()) return metadata.error();
-  const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
-  PartitionOffsets available;
-  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt))
-    if (partition.leader >= 0) available[{request.name, partition.id}] = 0;
-  // A damaged partition must not hide the rest of the description.
-  const Result<PartitionRanges> ranges = ranges_of(client, available);
-  const Result<DescribedConfigs> configs = configs_of(client, request.name);
-  const TopicConfigs shown = !configs              ? TopicConfigs()
-                             : request.all_configs ? configs->all
-                                                   : configs->own;
-  const PartitionOffsets archived = archived_bytes_of(client, available);
-  std::int64_t archived_sum = 0;
-  for (const auto& [id, size] : archived) archived_sum += size;
-  Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{},
-                                    replica_lags(client, **metadata), archived);
-  const bool is_held = add_held_back(partitions, request.name, held);
-  const int replicas = replication_factor(topic);
-  const auto quorum = write_quorum_of(configs ? configs->all : TopicConfigs(), replicas);
+void print_topic(const ReportedTopic& topic, bool all_configs, const TopicFindings& diagnosis,
+                 Report& report) {
+  const Result<DescribedConfigs> configs = configs_of(topic);
+  const TopicConfigs shown = !configs ? TopicConfigs() : all_configs ? configs->all : configs->own;
+  const Json partitions = partitions_json(topic);
   const Findings findings =
-      diagnosis && diagnosis->contains(request.name) ? diagnosis->at(request.name) : Findings();
+      diagnosis && diagnosis->contains(topic.name) ? diagnosis->at(topic.name) : Findings();
   Json found = diagnosis ? Json::array() : Json();
   for (const Finding& one : findings) found.push_back(finding_json(one));
-  report.item({{"topic", json_of(request.name)},
-               {"replication_factor", replicas},
-               {"write_quorum", quorum ? Json(*quorum) : Json()},
-               {"read_quorum",
-                quorum ? Json(stream::read_quorum_of<std::int64_t>(replicas, *quorum)) : Json()},
-               {"archived_bytes", archived.empty() ? Json() : Json(archived_sum)},
-               {"configs", shown},
+  report.item({{"topic", json_of(topic.name)},
+               {"replication_factor", topic.replicas},
+               {"write_quorum", topic.write_quorum},
+               {"read_quorum", topic.read_quorum},
+               {"archived_bytes", known_json(topic.archived_bytes)},
+               {"configs", configs ? Json(shown) : Json()},
                {"partitions", partitions},
                {"findings", found}},
-              "topic   " + request.name);
-  if (!report.json()) {
-    if (quorum)
-      report.line(
-          fmt::format("quorum  RF={} W={} R={}", replicas, *quorum, replicas - *quorum + 1));
-    if (archived_sum > 0) report.line(fmt::format("archive {} bytes", archived_sum));
-    for (const auto& [key, value] : shown) report.line(fmt::format("config  {}={}", key, value));
-    report.line("");
-    std::vector<std::string> columns{"partition", "leader",       "replicas",  "in_sync",
-                                     "lag",       "start_offset", "end_offset"};
-    if (is_held) columns.emplace_back("held_back");
-    report.list(partitions, columns);
-    for (const Finding& one : findings) print_finding(report, one);
-  }
-  if (!ranges) return ranges.error();
-  if (!configs) return configs.error();
-  ends.insert(ranges->end.begin(), ranges->end.end());
-  return {};
+              "topic   " + topic.name);
+  if (report.json()) return;
+  report.line(fmt::format("quorum  RF={} W={} R={}", topic.replicas, topic.write_quorum,
+                          topic.read_quorum));
+  if (topic.archived_bytes > 0) report.line(fmt::format("archive {} bytes", topic.archived_bytes));
+  if (!configs) report.line("config  unknown without the permission DescribeConfigs");
+  for (const auto& [key, value] : shown) report.line(fmt::format("config  {}={}", key, value));
+  for (const auto& one : topic.partitions)
+    if (one.moving)
+      report.line(fmt::format("moving  partition {}: adding nodes [{}], removing [{}]", one.index,
+                              fmt::join(one.adding, ","), fmt::join(one.removing, ",")));
+  report.line("");
+  std::vector<std::string> columns{"partition", "leader",       "replicas",  "in_sync",
+                                   "lag",       "start_offset", "end_offset"};
+  if (is_held_back(topic)) columns.emplace_back("held_back");
+  report.list(partitions, columns);
+  for (const Finding& one : findings) print_finding(report, one);
 }
 
-Result<void> describe_topics(const Client& client, const TopicRequest& request, Report& report) {
-  const auto names = request.selection.resolve(client);
+Result<void> describe_topics(AdminClient& client, const TopicRequest& request, Report& report) {
+  const auto names = selected_names(client, request);
   if (!names) return names.error();
-  TopicFindings diagnosis = findings_of_topics(client.connection(), *names, false);
-  const PartitionOffsets held = diagnosis ? held_back_in(client, *names) : PartitionOffsets();
+  const auto response = client.ask(wire::VarveTopicsRequest{*names, true, true});
+  if (!response) return response.error();
+  TopicFindings diagnosis;
   // The check of transactions needs the probes, which cost more and wait for a stalled node.
-  if (!held.empty())
-    if (auto probed = findings_of_topics(client.connection(), *names, true))
-      diagnosis = std::move(probed);
-  PartitionOffsets ends;
-  for (const std::string& name : *names) {
-    if (name != names->front() && !report.json()) report.line("");
-    VARVE_CLI_TRY(describe_topic(client, {.name = name, .all_configs = request.all_configs}, report,
-                                 diagnosis, held, ends));
+  if (std::ranges::any_of(response->topics, is_held_back))
+    diagnosis = findings_of_topics(client.connection(), *names, true);
+  if (!diagnosis) diagnosis = findings_of_topics(client.connection(), *names, false);
+  Result<void> outcome;
+  for (const ReportedTopic& topic : response->topics) {
+    VARVE_CLI_TRY(check_outcome(topic, fmt::format("cannot use topic '{}'", topic.name)));
+    if (&topic != &response->topics.front() && !report.json()) report.line("");
+    print_topic(topic, request.all_configs, diagnosis, report);
+    for (const auto& one : topic.partitions)
+      if (outcome && one.error == wire::Code::storage_error)
+        outcome = check_outcome(
+            one, fmt::format("partition {} of topic '{}' is offline", one.index, topic.name));
   }
-  report.flush();
-  if (!diagnosis) warn_of_open_transactions(client.connection(), ends);
-  return {};
+  return outcome;
 }
 
-Result<void> alter_configs(const Client& client, const TopicRequest& request) {
+Result<void> alter_configs(AdminClient& client, const TopicRequest& request,
+                           const ReportedTopic& topic) {
   const std::string what = fmt::format("cannot change the settings of topic '{}'", request.name);
-  Result<DescribedConfigs> current = configs_of(client, request.name);
+  Result<DescribedConfigs> current = configs_of(topic);
   if (!current) return current.error();
   std::set<std::string> resets;
   for (const std::string& key : request.resets) {
@@ -344,12 +322,10 @@ Result<void> alter_configs(const Client& client, const TopicRequest& request) {
     current->own.erase(normalized(key));
     resets.insert(normalized(key));
   }
-  const Result<KafkaMetadata> metadata = client.topic(request.name);
-  if (!metadata.has_value()) return metadata.error();
   TopicConfigs kept = current->own;
   kept.merge(current->inherited);
-  const TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics),
-                                                 kept["cleanup.policy"], current->own);
+  const TopicConfigs configs =
+      requested_configs(request, topic.replicas, kept["cleanup.policy"], current->own);
   TopicConfigs effective = configs;
   effective.merge(kept);
   if (request.limits && !stream::policy_deletes(effective["cleanup.policy"]))
@@ -362,40 +338,31 @@ Result<void> alter_configs(const Client& client, const TopicRequest& request) {
   return change_configs(client, request.name, configs, resets, what, request.dry_run);
 }
 
-Result<void> add_partitions(const Client& client, const std::string& name, std::size_t total,
+Result<void> add_partitions(AdminClient& client, const std::string& name, std::int32_t total,
                             bool dry_run) {
   if (dry_run) announce(dry_run, fmt::format("grow topic '{}' to {} partitions", name, total));
-  const std::string what = fmt::format("cannot add partitions to topic '{}'", name);
-  std::array<char, 256> why{};
-  const Owned<rd_kafka_NewPartitions_t, rd_kafka_NewPartitions_destroy> partitions(
-      rd_kafka_NewPartitions_new(name.c_str(), total, why.data(), why.size()));
-  if (!partitions) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
-  const auto event = client.request(what, [&](auto* options, auto* queue) {
-    auto* one = partitions.get();
-    set_validate_only(options, dry_run);
-    rd_kafka_CreatePartitions(client.handle(), &one, 1, options, queue);
-  });
-  if (!event.has_value()) return event.error();
-  VARVE_CLI_TRY(
-      topic_outcome(span_of(rd_kafka_CreatePartitions_result_topics, event->get()), what));
+  wire::CreatePartitionsRequest growth{.validate_only = dry_run};
+  growth.topics.push_back({name, total});
+  VARVE_CLI_TRY(topic_outcome(client.send(growth, 2),
+                              fmt::format("cannot add partitions to topic '{}'", name)));
   return {};
 }
 
-Result<void> alter_topic(const Client& client, const TopicRequest& request, Report& report) {
+Result<void> alter_topic(AdminClient& client, const TopicRequest& request, Report& report) {
   const bool configures = !requested_configs(request, 1).empty() || !request.resets.empty();
   if (!configures && !request.partitions)
     return Error(Errc::invalid_argument, "nothing to change (see 'varve topic alter --help')");
-  const Result<PartitionOffsets> existing = client.partitions({request.name});
-  if (!existing) return existing.error();
-  const std::size_t total = request.partitions.value_or(existing->size());
-  if (total < existing->size())
+  const Result<ReportedTopic> topic = find_topic(client, request.name);
+  if (!topic) return topic.error();
+  const std::int32_t existing = topic->partition_count;
+  const auto total = request.partitions ? static_cast<std::int32_t>(*request.partitions) : existing;
+  if (total < existing)
     return broker_error(
         fmt::format("--partitions {}: topic '{}' has {}, and partitions cannot be "
                     "removed; create a new topic and copy the records",
-                    total, request.name, existing->size()));
-  if (configures) VARVE_CLI_TRY(alter_configs(client, request));
-  if (total > existing->size())
-    VARVE_CLI_TRY(add_partitions(client, request.name, total, request.dry_run));
+                    total, request.name, existing));
+  if (configures) VARVE_CLI_TRY(alter_configs(client, request, *topic));
+  if (total > existing) VARVE_CLI_TRY(add_partitions(client, request.name, total, request.dry_run));
   if (request.dry_run)
     report.preview({{"topic", json_of(request.name)}, {"altered", false}},
                    "alter topic " + request.name);
@@ -406,42 +373,30 @@ Result<void> alter_topic(const Client& client, const TopicRequest& request, Repo
 }
 
 // Only a topic that is known to be absent is left out, because the deletion may reach the others.
-Result<void> preview_topic_deletion(const Client& client, const TopicRequest& request,
+Result<void> preview_topic_deletion(AdminClient& client, const TopicRequest& request,
                                     const std::vector<std::string>& names, Report& report) {
-  const Result<KafkaMetadata> metadata = client.all_topics();
-  if (!metadata.has_value()) return metadata.error();
-  std::set<std::string_view> listed;
-  for (const auto& topic : span_of((*metadata)->topics, (*metadata)->topic_cnt))
-    listed.insert(topic.topic);
-  for (const std::string& name : names) {
-    if (!listed.contains(name)) {
-      if (request.idempotent) continue;
-      if (const auto found = client.topic(name); !found.has_value()) return found.error();
-    }
-    report.preview({{"topic", json_of(name)}, {"deleted", false}}, "delete topic " + name);
+  const auto response = client.ask(wire::VarveTopicsRequest{names});
+  if (!response) return response.error();
+  for (const ReportedTopic& one : response->topics) {
+    if (request.idempotent && one.error == wire::Code::unknown_topic_or_partition) continue;
+    VARVE_CLI_TRY(check_outcome(one, fmt::format("cannot use topic '{}'", one.name)));
+    report.preview({{"topic", json_of(one.name)}, {"deleted", false}}, "delete topic " + one.name);
   }
   return {};
 }
 
-Result<void> delete_topics(const Client& client, const TopicRequest& request, Report& report) {
-  const auto names = request.selection.resolve(client, request.idempotent);
+Result<void> delete_topics(AdminClient& client, const TopicRequest& request, Report& report) {
+  const auto names = selected_names(client, request);
   if (!names) return names.error();
   for (const std::string& name : *names)
     announce(request.dry_run, fmt::format("delete topic '{}' at {} with all its records", name,
                                           client.connection().broker_list()));
   if (request.dry_run) return preview_topic_deletion(client, request, *names, report);
   for (const std::string& name : *names) {
-    const std::string what = fmt::format("cannot delete topic '{}'", name);
-    const Owned<rd_kafka_DeleteTopic_t, rd_kafka_DeleteTopic_destroy> topic(
-        rd_kafka_DeleteTopic_new(name.c_str()));
-    const auto event = client.request(what, [&](auto* options, auto* queue) {
-      auto* one = topic.get();
-      rd_kafka_DeleteTopics(client.handle(), &one, 1, options, queue);
-    });
-    if (!event.has_value()) return event.error();
     const Result<bool> deleted = topic_outcome(
-        span_of(rd_kafka_DeleteTopics_result_topics, event->get()), what,
-        request.idempotent ? RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART : RD_KAFKA_RESP_ERR_NO_ERROR);
+        client.send(wire::DeleteTopicsRequest{.names = {name}}, 5),
+        fmt::format("cannot delete topic '{}'", name),
+        request.idempotent ? wire::Code::unknown_topic_or_partition : wire::Code::none);
     if (!deleted.has_value()) return deleted.error();
     report.item({{"topic", json_of(name)}, {"deleted", *deleted}},
                 *deleted ? "deleted topic " + name : "topic " + name + " does not exist");
@@ -463,17 +418,17 @@ void add_topic_commands(Command& varve) {
                 "Copies of each partition (default: 3, or one on each node if there are fewer)");
   add_config_flags(create, request);
   create.flag("--if-not-exists", request.idempotent, "Succeed if the topic exists already");
-  on_client(create, request, create_topic);
+  on_admin_client(create, request, create_topic);
 
   Command& list = topic.add_command("list", "List all topics, or the given ones");
   request.selection.add_to(list).optional();
-  on_client(list, request, list_topics);
+  on_admin_client(list, request, list_topics);
 
   Command& describe =
       topic.add_command("describe", "Show the settings, replicas and offsets of topics");
   request.selection.add_to(describe);
   describe.flag("--all-configs", request.all_configs, "Also show settings that have their default");
-  on_client(describe, request, describe_topics);
+  on_admin_client(describe, request, describe_topics);
 
   Command& alter = topic.add_command("alter", "Add partitions to a topic or change its settings");
   alter.argument("TOPIC", request.name, "Name of the topic");
@@ -481,7 +436,7 @@ void add_topic_commands(Command& varve) {
                "New total number of partitions. Keys may map to other partitions afterwards");
   add_config_flags(alter, request);
   add_reset_option(alter, request.resets);
-  on_client(alter, request, alter_topic);
+  on_admin_client(alter, request, alter_topic);
 
   add_topic_trim_command(topic);
 
@@ -489,7 +444,7 @@ void add_topic_commands(Command& varve) {
   request.selection.add_to(remove);
   add_dry_run(remove, request.dry_run);
   remove.flag("--if-exists", request.idempotent, "Succeed if a topic does not exist");
-  on_client(remove, request, delete_topics);
+  on_admin_client(remove, request, delete_topics);
 }
 
 }  // namespace varve::cli

@@ -4,13 +4,9 @@
 
 #include "cli/parse.hpp"
 #include "kafka/wire/topics.hpp"
-#include "report.hpp"
-#include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
-
-using ConfigResource = Owned<rd_kafka_ConfigResource_t, rd_kafka_ConfigResource_destroy>;
 
 // Converts units, which brokers do not understand.
 Result<std::string> config_value(const std::string& key, const std::string& value) {
@@ -31,14 +27,6 @@ Result<std::string> config_value(const std::string& key, const std::string& valu
   });
 }
 
-Result<void> resource_outcome(std::span<const rd_kafka_ConfigResource_t*> results,
-                              const std::string& what) {
-  if (results.size() != 1) return kafka_error(what, RD_KAFKA_RESP_ERR__BAD_MSG);
-  const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(results[0]);
-  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return {};
-  return kafka_error(what, code, rd_kafka_ConfigResource_error_string(results[0]));
-}
-
 }  // namespace
 
 Result<void> set_config(TopicConfigs& configs, const std::string& key, const std::string& text) {
@@ -53,38 +41,28 @@ void add_reset_option(Command& alter, std::vector<std::string>& keys) {
       .repeatable();
 }
 
-Result<DescribedConfigs> configs_of(const Client& client, const std::string& name) {
-  const std::string what = fmt::format("cannot read the settings of topic '{}'", name);
-  const ConfigResource resource(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
-  const auto event = client.request(what, [&](auto* options, auto* queue) {
-    auto* one = resource.get();
-    rd_kafka_DescribeConfigs(client.handle(), &one, 1, options, queue);
-  });
-  if (!event.has_value()) return event.error();
-  const auto results = span_of(rd_kafka_DescribeConfigs_result_resources, event->get());
-  VARVE_CLI_TRY(resource_outcome(results, what));
+Result<ReportedTopic> find_topic(AdminClient& client, const std::string& name) {
+  auto response = client.ask(wire::VarveTopicsRequest{std::vector{name}, true});
+  if (!response) return response.error();
+  if (response->topics.size() != 1) return invalid_response();
+  VARVE_CLI_TRY(check_outcome(response->topics[0], fmt::format("cannot use topic '{}'", name)));
+  return std::move(response->topics[0]);
+}
+
+Result<DescribedConfigs> configs_of(const ReportedTopic& topic) {
+  if (!topic.configs)
+    return kafka_error(fmt::format("cannot read the settings of topic '{}'", topic.name),
+                       static_cast<int>(wire::code::topic_authorization_failed));
   DescribedConfigs configs;
-  for (const auto* entry : span_of(rd_kafka_ConfigResource_configs, results[0])) {
-    const char* const value = rd_kafka_ConfigEntry_value(entry);
-    if (value == nullptr) continue;
-    configs.all[rd_kafka_ConfigEntry_name(entry)] = value;
-    if (rd_kafka_ConfigEntry_source(entry) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG)
-      configs.own[rd_kafka_ConfigEntry_name(entry)] = value;
-    else
-      configs.inherited[rd_kafka_ConfigEntry_name(entry)] = value;
-    // Synonyms are in the order of their precedence.
-    for (const auto* synonym : span_of(rd_kafka_ConfigEntry_synonyms, entry)) {
-      const char* const fallback = rd_kafka_ConfigEntry_value(synonym);
-      if (fallback != nullptr &&
-          rd_kafka_ConfigEntry_source(synonym) != RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG)
-        configs.inherited.emplace(rd_kafka_ConfigEntry_name(entry), fallback);
-    }
+  for (const auto& [name, value, is_own, default_value] : *topic.configs) {
+    configs.all[name] = value;
+    if (is_own) configs.own[name] = value;
+    configs.inherited[name] = is_own ? default_value : value;
   }
   return configs;
 }
 
-// librdkafka 2.0 has only AlterConfigs, which replaces all settings.
-Result<void> change_configs(const Client& client, const std::string& name,
+Result<void> change_configs(AdminClient& client, const std::string& name,
                             const TopicConfigs& configs, const std::set<std::string>& resets,
                             const std::string& what, bool dry_run) {
   constexpr wire::Int8 set_operation = 0;
@@ -98,9 +76,7 @@ Result<void> change_configs(const Client& client, const std::string& name,
   for (const auto& [key, value] : configs) changes.push_back({key, set_operation, value});
   for (const std::string& key : resets)
     if (!configs.contains(key)) changes.push_back({key, delete_operation});
-  const auto node = WireClient::connect(client.connection());
-  if (!node.has_value()) return node.error();
-  const auto response = (*node)->call(std::move(request), 1);
+  const auto response = client.send(request, 1);
   if (!response) return response.error();
   if (response->resources.size() != 1) return invalid_response();
   return check_outcome(response->resources.front(), what);

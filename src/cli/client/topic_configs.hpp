@@ -6,12 +6,15 @@
 #include <string>
 #include <vector>
 
+#include "admin_client.hpp"
 #include "cli/command_line.hpp"
-#include "client.hpp"
+#include "kafka/wire/reports.hpp"
 
 namespace varve::cli {
 
 using TopicConfigs = std::map<std::string, std::string>;
+
+using ReportedTopic = wire::VarveTopicsResponse::Entry;
 
 struct DescribedConfigs {
   TopicConfigs all{};
@@ -25,11 +28,15 @@ Result<void> set_config(TopicConfigs& configs, const std::string& key, const std
 // --reset KEY, for a command that alters settings.
 void add_reset_option(Command& alter, std::vector<std::string>& keys);
 
-Result<DescribedConfigs> configs_of(const Client& client, const std::string& name);
+// With its settings, and without its partitions.
+Result<ReportedTopic> find_topic(AdminClient& client, const std::string& name);
+
+// Fails if the caller may not see them.
+Result<DescribedConfigs> configs_of(const ReportedTopic& topic);
 
 // Sets `configs` and returns `resets` to their defaults, in one atomic change that leaves the other
 // settings alone. `what` starts errors.
-Result<void> change_configs(const Client& client, const std::string& name,
+Result<void> change_configs(AdminClient& client, const std::string& name,
                             const TopicConfigs& configs, const std::set<std::string>& resets,
                             const std::string& what, bool dry_run);
 

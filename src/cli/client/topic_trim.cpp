@@ -91,7 +91,10 @@ Result<void> check_within_data(const Place& place, const PartitionRanges& ranges
 
 // So that no plan is printed that the broker would refuse. Trimming needs no right to read settings.
 Result<void> check_policy(const Client& client, const std::string& topic) {
-  const Result<DescribedConfigs> configs = configs_of(client, topic);
+  AdminClient admin(client.connection());
+  const Result<ReportedTopic> found = find_topic(admin, topic);
+  if (!found) return {};
+  const Result<DescribedConfigs> configs = configs_of(*found);
   if (!configs || !configs->all.contains("cleanup.policy") ||
       configs->all.at("cleanup.policy").find("delete") != std::string::npos)
     return {};
