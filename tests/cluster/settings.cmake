@@ -43,7 +43,7 @@ endif()
 
 if(TARGET varve_cli AND TARGET varve_http AND TARGET varve_grpc AND TARGET varve_telemetry)
   set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/http/clients")
-  foreach(stem IN ITEMS test_access test_gateways test_health)
+  foreach(stem IN ITEMS test_access test_gateways test_health test_reports)
     add_test(NAME "cluster clients: ${stem}" COMMAND "${VARVE_TEST_SYSTEM_PYTHON}" -B
                                                      "${folder}/gateways/${stem}.py" -v)
     set_tests_properties(
