@@ -198,9 +198,10 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
     if (lags.error != Errc::none) return Error(lags.error, "group '" + listed.group + "'");
     for (const PartitionLag& one : lags.items) {
       const auto partition = static_cast<std::uint32_t>(one.partition.partition);
-      const std::int64_t next = one.committed < 0 ? one.high_watermark - one.lag : one.committed;
-      info.positions.push_back({{one.partition.topic, partition, public_offset(next)},
-                                static_cast<std::uint64_t>(one.lag)});
+      const std::int64_t lag = std::max<std::int64_t>(one.lag, 0);
+      const std::int64_t next = one.committed < 0 ? one.high_watermark - lag : one.committed;
+      info.positions.push_back(
+          {{one.partition.topic, partition, public_offset(next)}, static_cast<std::uint64_t>(lag)});
     }
   }
   return all;
