@@ -232,17 +232,17 @@ class Scrape {
       if (!arrives(group.lags)) continue;
       const auto lags = group.lags.get();
       if (lags.error != stream::Errc::none) ++late_;
-      std::map<std::string, std::int64_t> topic_lags;  // by labels
+      std::map<std::string, stream::Total> topic_lags;  // by labels
       for (const stream::PartitionLag& one : lags.items) {
         const std::string topic =
             group.label + ',' + prometheus_label("topic", one.partition.topic);
         const std::string labels = with_partition(topic, one.partition.partition);
         if (one.committed >= 0 && !group.is_idle) committed.add(labels, one.committed);
-        if (one.high_watermark < 0) continue;  // offline, so the lag is unknown
-        if (!group.is_idle) part_lag.add(labels, one.lag);
-        topic_lags[topic] += one.lag;
+        if (one.lag >= 0 && !group.is_idle) part_lag.add(labels, one.lag);
+        topic_lags[topic].add(one.lag);
       }
-      for (const auto& [labels, sum] : topic_lags) lag.add(labels, sum);
+      for (const auto& [labels, sum] : topic_lags)
+        if (const auto shown = sum.shown()) lag.add(labels, *shown);
     }
   }
 
