@@ -87,6 +87,24 @@ void read_all(Reader& reader) {
   REQUIRE(reader.status());
 }
 
+TEST_CASE("queue: a snapshot of a replica resumes at its positions", "[raft][readers]") {
+  Queue queue(false);
+  queue.add(5);
+  const std::size_t first = queue.leader();
+  Reader worker = queue.log(first).open_reader("w").value();
+  read_all(worker);
+  REQUIRE(worker.commit(Offset{3}));
+  REQUIRE(queue.everywhere([](Log& log) {
+    return log.readers().value() == std::vector<NamedPin>{{"w", Offset{3}}} &&
+           log.high_watermark() >= Offset{5};
+  }));
+  for (const std::size_t i : {first, first + 1}) {
+    const auto copy = make_memory_storage();
+    queue.log(i).snapshot(*copy, {.time_percent = 100}).value();
+    CHECK(Log::open(copy).value().open_reader("w").value().next_offset() == Offset{3});
+  }
+}
+
 TEST_CASE("queue: a position holds every replica's records, and fails over", "[raft][readers]") {
   Queue queue(false, 128u << 10);
   const std::size_t first = queue.leader();

@@ -65,11 +65,12 @@ class UncommittedCopy final : public ForwardingStorage {
 class Snapshotter {
  public:
   Snapshotter(StorageBackend& from, StorageBackend& to, const SnapshotOptions& options,
-              const Options& log_options)
+              const Options& log_options, ReaderPositions readers = {})
       : from_(from),
         to_(to),
         options_(options),
         log_options_(log_options),
+        readers_(std::move(readers)),
         pacer_(options.time_percent.value_or(from.has_running_writer() ? time_percent_beside_writer
                                                                        : 100)),
         copies_(!options.share) {}
@@ -502,6 +503,7 @@ class Snapshotter {
       VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
       VARVE_TRY_ASSIGN(PinList pins, pins_to_copy(epoch - 1));
       VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(std::move(pins), from_, to_, manifest_));
+      if (readers_) VARVE_TRY(copy_readers(readers_(), to_, manifest_));
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
     }
@@ -515,6 +517,7 @@ class Snapshotter {
   StorageBackend& to_;
   const SnapshotOptions& options_;
   const Options& log_options_;
+  const ReaderPositions readers_;
   Pacer pacer_;
   Manifest manifest_{};
   std::uint64_t generation_ = 0;  // of the log's, when it was looked at last
@@ -562,10 +565,10 @@ void detail::remove_log_files(StorageBackend& to) {
 }
 
 Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to,
-                                        const SnapshotOptions& options,
-                                        const Options& log_options) {
+                                        const SnapshotOptions& options, const Options& log_options,
+                                        const ReaderPositions& readers) {
   const auto begin = std::chrono::steady_clock::now();
-  auto report = Snapshotter(from, to, options, log_options).run();
+  auto report = Snapshotter(from, to, options, log_options, readers).run();
   if (options.logger == nullptr) return report;
   const EventLog log(options.logger, from.describe());
   if (report)

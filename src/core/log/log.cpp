@@ -132,7 +132,9 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   }
   if (impl_->journal_damage)
     return detail::in_log(*core->storage, detail::journal_refusal(*impl_->journal_damage));
-  return detail::snapshot(*core->storage, to, how, core->options);
+  detail::ReaderPositions readers;
+  if (impl_->replica) readers = [this] { return impl_->replica->positions(); };
+  return detail::snapshot(*core->storage, to, how, core->options, readers);
 }
 
 // Makes durable what there is, and records what is sealed.

@@ -242,4 +242,11 @@ Result<bool> copy_pins(PinList pins, StorageBackend& from, StorageBackend& to,
   return !writers.empty();
 }
 
+Result<void> copy_readers(PinList readers, StorageBackend& to, const ManifestFacts& copy) {
+  lower_pins(readers, {copy.next_offset});
+  for (const NamedPin& reader : readers)
+    VARVE_TRY(store_reader_pin(to, {reader, copy.epoch()}, copy.log));
+  return {};
+}
+
 }  // namespace varve::inline v0::detail

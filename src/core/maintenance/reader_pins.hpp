@@ -62,5 +62,7 @@ Result<void> check_readers_may_pin(const StorageBackend& storage);
 // Copies the pins of `from` into a snapshot with that manifest. Returns whether it has got a PINS.
 Result<bool> copy_pins(PinList pins, StorageBackend& from, StorageBackend& to,
                        const ManifestFacts& copy);
+// Gives such a snapshot named readers at these positions.
+Result<void> copy_readers(PinList readers, StorageBackend& to, const ManifestFacts& copy);
 
 }  // namespace varve::inline v0::detail
