@@ -54,8 +54,11 @@ Result<void> validate(const Credential& credential) {
 }
 
 Result<void> validate_password(std::string_view password) {
-  if (!password.empty() && password.size() <= password_bytes_max) return {};
-  return Error(Errc::invalid_argument, "the password must have 1 to 1,024 bytes");
+  if (password.empty() || password.size() > password_bytes_max)
+    return Error(Errc::invalid_argument, "the password must have 1 to 1,024 bytes");
+  if (password.find_first_of(" \t\n\v\f\r") != 0) return {};
+  return Error(Errc::invalid_argument,
+               "the password must not begin with white space, which librdkafka's clients drop");
 }
 
 Result<Credential> make_credential(Mechanism mechanism, std::string_view password,

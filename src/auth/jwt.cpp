@@ -30,6 +30,12 @@ std::string text_member(const Json& object, const std::string& name) {
   return found != object.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
+// RFC 9864 has given EdDSA a second name. An issuer may use one in its keys and one in its tokens.
+std::string algorithm_of(const Json& object) {
+  const std::string name = text_member(object, "alg");
+  return name == "Ed25519" ? "EdDSA" : name;
+}
+
 std::optional<double> number_member(const Json& object, const std::string& name) {
   const auto found = object.find(name);
   if (found == object.end() || !found->is_number()) return std::nullopt;
@@ -130,7 +136,7 @@ Result<WebKeys> parse_web_keys(std::string_view document) {
   WebKeys keys;
   for (const Json& one : *listed)
     if (auto key = to_signing_key(one))
-      keys.push_back({*std::move(key), text_member(one, "kid"), text_member(one, "alg")});
+      keys.push_back({*std::move(key), text_member(one, "kid"), algorithm_of(one)});
   return keys;
 }
 
@@ -152,7 +158,7 @@ Result<WebToken> parse_web_token(std::string_view token) {
   if (is_other_token_type(text_member(header, "typ")))
     return Error(Errc::invalid_argument,
                  "the token's header (typ) marks another kind of token; send an access token");
-  std::string algorithm = text_member(header, "alg");
+  std::string algorithm = algorithm_of(header);
   if (!is_signature_algorithm(algorithm))
     return Error(Errc::invalid_argument, "the token's algorithm must be RSA, ECDSA or EdDSA");
   return WebToken{std::move(algorithm), text_member(header, "kid"),

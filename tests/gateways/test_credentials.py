@@ -308,9 +308,10 @@ class Commands(unittest.TestCase):
             del server.settings["auth.admin_password"]
             self.assertRaisesRegex(RuntimeError, "--admin-password-file", server.start)
             server.settings["auth.acls"] = "false"
+            self.assertRaisesRegex(RuntimeError, "no user exists", server.start)
+            server.settings["auth.mechanisms"] = "[]"
             server.start()
-            refused = varve("topic", "list", "-b", server.address, check=False)
-            self.assertIn("--user", refused.stderr)
+            varve("topic", "list", "-b", server.address)
 
     def test_an_unenforced_acl_gets_a_warning(self):
         with Server({"auth.acls": "false"}) as server:

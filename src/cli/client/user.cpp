@@ -7,6 +7,7 @@
 #include "cli/parse.hpp"
 #include "commands.hpp"
 #include "kafka/wire/security.hpp"
+#include "options/checks.hpp"
 #include "scram.hpp"
 #include "wire_client.hpp"
 
@@ -55,6 +56,7 @@ Result<void> set_password(WireClient& client, const UserRequest& request, std::s
       read_password({request.password_file, "--new-password-file", "VARVE_NEW_PASSWORD",
                      fmt::format("New password of {}: ", request.name), true});
   if (!password) return password.error();
+  VARVE_CLI_TRY(auth::check_login("any user", *password));
   const auto iterations = static_cast<std::int32_t>(request.iterations);
   for (const auth::Mechanism hash :
        {auth::Mechanism::scram_sha_256, auth::Mechanism::scram_sha_512}) {

@@ -205,11 +205,13 @@ Result<void> SecuritySettings::check_stored(const auth::AccessControl& access) c
   if (access.enforces_acls())
     return Error(Errc::invalid_argument,
                  "this broker enforces ACLs, but no super user is configured; repeat "
-                 "--admin-password-file or auth.super_users, or set auth.acls");
+                 "--admin-password-file or auth.super_users, or set auth.acls=false and "
+                 "auth.mechanisms=[] to open it");
   if (!mechanisms_ && access.requires_login())
     return Error(Errc::invalid_argument,
                  "this broker has users, but no security setting is given; repeat "
-                 "--admin-password-file or auth.users, or set auth.acls");
+                 "--admin-password-file or auth.users, or set auth.acls=false to let only its "
+                 "stored users in");
   if (!mechanisms_ && !uses_external_identities() && access.has_had_external_identities())
     return Error(Errc::invalid_argument,
                  "this broker has required tokens or client certificates, but no security setting "
@@ -235,8 +237,14 @@ Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& l
   const bool enforce = access.enforces_acls();
   const bool needs_login =
       !listener_.mechanisms.empty() || (!listener_.allow_anonymous && access.requires_login());
-  if (needs_login && !uses_oauth() && access.users().empty())
-    warn("a login is required but no user exists; use --admin-password-file");
+  if (needs_login && !uses_oauth() && access.users().empty()) {
+    const std::string problem = "a login is required but no user exists; use --admin-password-file";
+    // With these settings, another listener or node may still let somebody in.
+    if (!mechanisms_ && listener_.client_certificates == ClientCertificates::none)
+      return Error(Errc::invalid_argument,
+                   problem + ", or set auth.mechanisms=[] to open the broker");
+    warn(problem);
+  }
   if (uses_oauth() && !enforce)
     warn("ACLs are not enforced, so every accepted token has full access; set auth.super_users");
   if (enforce && access.acls().empty() && super_users_.empty())

@@ -9,6 +9,7 @@ import unittest
 from pathlib import Path
 from types import SimpleNamespace
 
+import jwt
 from common import make_producer, read_all, send, values_of
 from confluent_kafka import KafkaError
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
@@ -118,6 +119,16 @@ class OAuth(unittest.TestCase):
                       {"algorithm": "RS256", "key": rsa.generate_private_key(65537, 1024)}]:
             self.issuer.add_key("unfit", **unfit)
             self.assertIn("signature", self.log_in(self.issuer.token()))
+
+    def test_both_names_of_eddsa_are_accepted_in_keys_and_tokens(self):
+        self.serve()
+        jwt.register_algorithm("Ed25519", jwt.algorithms.OKPAlgorithm())
+        self.addCleanup(jwt.unregister_algorithm, "Ed25519")
+        for published in "EdDSA", "Ed25519":
+            self.issuer.add_key(published, "EdDSA", ed25519.Ed25519PrivateKey.generate(),
+                                alg=published)
+            for algorithm in "EdDSA", "Ed25519":
+                self.assertEqual(self.log_in(self.issuer.token({"algorithm": algorithm})), "ok")
 
     def test_claims_and_headers_are_checked(self):
         self.serve({"auth.oauth.clock_skew": "10m"})
