@@ -1,5 +1,6 @@
 // The program that has only the commands on a log. It loads the one with every command for all else.
 #include <dlfcn.h>
+#include <sys/auxv.h>
 
 #include <cerrno>
 #include <filesystem>
@@ -23,10 +24,15 @@ Result<Function*> load_function(const char* library, const char* name) {
   void* const loaded = ::dlopen(library, RTLD_LAZY | RTLD_LOCAL);
   void* const function = loaded != nullptr ? ::dlsym(loaded, name) : nullptr;
   if (function != nullptr) return reinterpret_cast<Function*>(function);
+  const char* const reason = ::dlerror();
+  const char* const advice =
+      ::getauxval(AT_SECURE) != 0
+          ? "a program with file capabilities or setuid loads only the system's libraries, so "
+            "remove them and use systemd's AmbientCapabilities= instead"
+          : "install varve with all its files";
   return Error(std::error_code(ELIBACC, std::generic_category()),
-               fmt::format("this call needs {}; install varve with all its files. If that one is "
-                           "there, 'ldd' on it names the library that is missing",
-                           library));
+               fmt::format("this call needs {} ({}); {}", library,
+                           reason != nullptr ? reason : "it cannot be loaded", advice));
 }
 
 int run_in(const char* library, int argc, char** argv) {
