@@ -201,6 +201,18 @@ TEST_CASE("outcomes: a request is late only after the wait that it asks for", "[
   CHECK(reported_by(outcomes).empty());
 }
 
+TEST_CASE("outcomes: the finding about a fenced producer names its id", "[health]") {
+  Outcomes outcomes;
+  for (int second = 0; second < 17; ++second) {
+    stream::Sent<stream::EndTransaction> commit{{{"nightly-sum"}, true}, [](const auto&) {}};
+    stream::watch_request(outcomes, Outcomes::Role::owner, commit);
+    commit.done(stream::Errc::producer_fenced);
+    std::this_thread::sleep_for(1s);
+  }
+  CHECK_THAT(reported_by(outcomes).at(0).cause, Catch::Contains("transactional id 'nightly-sum'"));
+  CHECK_THAT(reported_by(outcomes).at(0).remedy, Catch::Contains("fence each other"));
+}
+
 TEST_CASE("outcomes: a rebalance that waits for a member is a warning", "[health]") {
   TestCluster cluster(1);
   cluster.start();

@@ -118,7 +118,7 @@ void Outcomes::end(Attempt& attempt, Errc code, std::string_view message, Role r
     record(attempt.work_, {attempt.scope_, attempt.source_}, code, message, role, attempt.began_);
     if (attempt.parts_.empty()) attempt.add_part(attempt.source_);
     for (const std::size_t part : attempt.parts_)
-      record_streak(attempt.work_, attempt.scope_, part, code, role);
+      record_streak(attempt.work_, attempt.scope_, part, code, role, attempt.transactional_id_);
   });
 }
 
@@ -140,12 +140,12 @@ void Outcomes::note(const Work& kind, const TopicPartition& of, const Status& st
 }
 
 void Outcomes::record_streak(const Work& kind, const FindingScope& scope, std::size_t source,
-                             Errc code, Role role) {
+                             Errc code, Role role, std::string_view transactional_id) {
   if (role != Role::owner) return;
   if (code == Errc::none) return note_client(kind.name, scope, source, "");
   const Verdict verdict = verdict_of(code, role);
   if (verdict == Verdict::refusal || (verdict == Verdict::step && kind.name == work::commits.name))
-    note_client(kind.name, scope, source, to_text(code));
+    note_client(kind.name, scope, source, to_text(code), transactional_id);
 }
 
 void Outcomes::note_answer(const Work& kind, std::string_view topic, std::size_t client,
@@ -155,7 +155,7 @@ void Outcomes::note_answer(const Work& kind, std::string_view topic, std::size_t
 }
 
 void Outcomes::note_client(std::string_view name, const FindingScope& scope, std::size_t client,
-                           std::string_view refusal) noexcept {
+                           std::string_view refusal, std::string_view transactional_id) noexcept {
   const std::uint64_t bit = streak_bit(scope, client);
   if (refusal.empty() && (streak_bits_ & bit) == 0) return;
   (void)detail::guarded([&] {
@@ -167,6 +167,7 @@ void Outcomes::note_client(std::string_view name, const FindingScope& scope, std
     } else if (streaks_.size() < streaks_max || streaks_.contains(key)) {
       Streak& streak = streaks_.try_emplace(key, Streak{{}, 0, now, now}).first->second;
       streak.why = refusal;
+      streak.transactional_id = transactional_id;
       ++streak.count;
       streak.longest_gap =
           std::max(streak.longest_gap, now - std::exchange(streak.refused_at, now));
@@ -247,14 +248,21 @@ void Outcomes::report_streaks(Findings& all) const {
         now > streak.refused_at + echo || !reported.emplace(name, scope.topic, scope.group).second)
       continue;
     // A gateway knows no partition.
-    const std::string place = scope.partition < 0 && !scope.topic.empty()
-                                  ? fmt::format(" for '{}'", scope.topic)
-                                  : place_of(scope, 1);
-    const char* const remedy =
-        name == work::commits.name
-            ? "find the member with 'varve group describe'; if it is too slow for its group, raise "
-              "its max.poll.interval.ms or let it take fewer records"
-            : "read the client's errors; the broker's log names the hosts of denied clients";
+    std::string place = scope.partition < 0 && !scope.topic.empty()
+                            ? fmt::format(" for '{}'", scope.topic)
+                            : place_of(scope, 1);
+    const char* remedy =
+        "read the client's errors; the broker's log names the hosts of denied clients";
+    if (!streak.transactional_id.empty()) {
+      place += fmt::format(" with the transactional id '{}'", streak.transactional_id);
+      remedy =
+          "read the client's errors; producers that share a transactional id fence each other, so "
+          "give each its own";
+    } else if (name == work::commits.name) {
+      remedy =
+          "find the member with 'varve group describe'; if it is too slow for its group, raise its "
+          "max.poll.interval.ms or let it take fewer records";
+    }
     all.emplace_back(
            client_failing,
            fmt::format("a client's {}{} have failed {} times in a row, most recently with {}", name,

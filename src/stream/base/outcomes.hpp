@@ -64,6 +64,8 @@ class VARVE_EXPORT Outcomes {
     void stop_waiting() { due_ = Clock::time_point::max(); }
     // Before it ends. Its refusal or success then counts for each part, instead of for its source.
     void add_part(std::size_t part) { parts_.push_back(part); }
+    // Before it ends. A finding about its refusals names this id.
+    void set_transactional_id(std::string_view id) { transactional_id_ = id.substr(0, 255); }
 
    private:
     friend class Outcomes;
@@ -71,6 +73,7 @@ class VARVE_EXPORT Outcomes {
     const FindingScope scope_;
     const std::size_t source_;
     std::vector<std::size_t> parts_;
+    std::string transactional_id_;
     const Clock::time_point began_ = Clock::now();
     std::atomic<Clock::time_point> due_;
   };
@@ -89,7 +92,7 @@ class VARVE_EXPORT Outcomes {
   // The outcome of what a gateway decides itself. `name` is static and in the plural, and an empty
   // `refusal` is a success, which need only be told while has_refusals().
   void note_client(std::string_view name, const FindingScope& scope, std::size_t client,
-                   std::string_view refusal) noexcept;
+                   std::string_view refusal, std::string_view transactional_id = {}) noexcept;
   // The same for a gateway's answer about a topic. A code that is no mistake of the client's does
   // not count.
   void note_answer(const Work& kind, std::string_view topic, std::size_t client,
@@ -137,6 +140,7 @@ class VARVE_EXPORT Outcomes {
     Clock::time_point began{};
     Clock::time_point refused_at{};
     Clock::duration longest_gap{};
+    std::string transactional_id{};
   };
   using StreakKey = std::tuple<std::string_view, FindingScope, std::size_t>;
 
@@ -147,7 +151,7 @@ class VARVE_EXPORT Outcomes {
               Clock::time_point began);
   void report_failures(bool of_known_check, Findings& all) const;
   void record_streak(const Work& kind, const FindingScope& scope, std::size_t source, Errc code,
-                     Role role);
+                     Role role, std::string_view transactional_id = {});
   void report_streaks(Findings& all) const;
   void report_waits(Findings& all) const;
   void drop_old_runs();

@@ -41,15 +41,21 @@ FindingScope scope_of_request(const R& request) {
     return {};
 }
 
+// Empty if it has none.
+template <class R>
+std::string_view transactional_id_of(const R& request) {
+  if constexpr (requires { request.transaction.transactional_id; })
+    return request.transaction.transactional_id;
+  else if constexpr (std::same_as<R, InitProducer>)
+    return request.transactional_id ? *request.transactional_id : std::string_view();
+  else
+    return {};
+}
+
 // Tells apart the types of request that share a Work, and the transactions, which share a scope.
 template <class R>
 std::size_t source_of_request(const R& request) {
-  std::size_t transaction = 0;
-  if constexpr (requires { request.transaction.transactional_id; })
-    transaction = std::hash<std::string>()(request.transaction.transactional_id);
-  else if constexpr (std::same_as<R, InitProducer>)
-    transaction = std::hash<std::optional<std::string>>()(request.transactional_id);
-  return transaction + R::traits.kind;
+  return std::hash<std::string_view>()(transactional_id_of(request)) + R::traits.kind;
 }
 
 // The view is valid as long as `reply`.
@@ -105,6 +111,7 @@ void watch_request(Outcomes& outcomes, Outcomes::Role role, Sent<R>& sent) {
     if constexpr (requires { sent.request.wait; }) extra = sent.request.wait;
     const auto attempt = outcomes.begin(*kind, scope_of_request(sent.request), extra,
                                         source_of_request(sent.request));
+    attempt->set_transactional_id(transactional_id_of(sent.request));
     // So one member's commits do not hide that those for the partitions of another all fail.
     if constexpr (std::same_as<R, CommitOffsets>) {
       for (const CommittedOffset& one : sent.request.offsets)
