@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "varve/result.hpp"
@@ -28,8 +29,13 @@ VARVE_EXPORT Result<void> check_declared_topics(const DeclaredTopics& topics,
 // fails its readiness probes, and clients must retry what would create a topic on first use.
 VARVE_EXPORT void expect_declared_topics(Broker& broker, const DeclaredTopics& topics);
 
-// Adds the missing topics and partitions, and logs other differences. It blocks. In a cluster, call
-// it again after an error that is_retriable().
+// Adds the missing topics and partitions, applies the settings that delete no more records, and logs
+// other differences. It blocks. In a cluster, call it again after an error that is_retriable().
 VARVE_EXPORT Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics);
+
+// While the result lives, a topic that differs from its declaration is a finding. Both arguments
+// must outlive it.
+VARVE_EXPORT std::shared_ptr<void> watch_declared_topics(Broker& broker,
+                                                         const DeclaredTopics& topics);
 
 }  // namespace varve::inline v0::stream

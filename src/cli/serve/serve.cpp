@@ -123,6 +123,7 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   auto security = configuration.security.open(broker, configuration.broker.logger);
   if (!security) return security.error();
   if (!configuration.topics.empty()) stream::expect_declared_topics(broker, configuration.topics);
+  const auto declarations = stream::watch_declared_topics(broker, configuration.topics);
   if (!in_cluster) {
     if (auto done = configuration.security.initialize(*security->access, logger); !done)
       return done;

@@ -1,11 +1,16 @@
 #include "options/declared_topics.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include <fmt/format.h>
 
-#include "stream/admin/topic_replication.hpp"
+#include "common/text.hpp"
+#include "stream/api/service.hpp"
+#include "stream/base/finding_board.hpp"
+#include "stream/topic/deletion_warnings.hpp"
 #include "stream/topic/topic_rules.hpp"
+#include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
 
 namespace varve::inline v0::stream {
@@ -36,23 +41,108 @@ bool was_declared_elsewhere(const Status& status) {
   return status.code == Errc::topic_already_exists || status.code == Errc::invalid_partitions;
 }
 
-// Settings are not applied to an existing topic, because a retention or a policy can delete records.
-void log_declared_differences(const Service& service, const TopicMetadata& topic,
+// Whether the topic's settings are valid with these changes, and delete no more than they do now.
+bool is_harmless(const Catalog& catalog, const TopicMetadata& topic, const TopicConfig& changes) {
+  TopicConfig config = changes;
+  config.insert(topic.config.begin(), topic.config.end());
+  const TopicConfig overrides = catalog.topic_overrides();
+  const auto before = resolve_settings(topic.config, catalog.options(), any_replicas, overrides);
+  const auto after = resolve_settings(config, catalog.options(), any_replicas, overrides);
+  return before && after && deletion_warnings(*before, *after).empty();
+}
+
+void log_declaration(const Catalog& catalog, LogLevel level, std::string_view event,
+                     std::span<const LogField> fields) {
+  const auto& logger = catalog.options().logger;
+  if (logger && logger->level() <= level) logger->log({level, event, fields});
+}
+
+// Only an error that a retry can end is returned. After others, the difference is a finding.
+Result<void> apply_if_harmless(Catalog& catalog, const std::string& name, TopicConfig changes) {
+  const TopicPtr topic = catalog.topic(name);
+  if (!topic) return {};
+  std::erase_if(changes, [&](const auto& one) {
+    const auto own = topic->config.find(one.first);
+    return own != topic->config.end() && own->second == one.second;
+  });
+  if (changes.empty() || !is_harmless(catalog, *topic, changes)) return {};
+  AlterConfigRequest request{name};
+  for (const auto& [setting, value] : changes)
+    request.changes.push_back({setting, ConfigOp::set, value});
+  const Status status =
+      wait_for<Status>([&](auto done) { catalog.alter_config(request, std::move(done)); });
+  if (!status.ok())
+    return catalog.cluster() && is_retriable(status.code) ? status.result() : Result<void>();
+  for (const auto& [setting, value] : changes) {
+    const LogField fields[] = {{"topic", name}, {"setting", setting}, {"value", value}};
+    log_declaration(catalog, LogLevel::info, "declared_topic_changed", fields);
+  }
+  return {};
+}
+
+// Some settings are valid or harmless only together, and one that is not must not stop the others.
+Result<void> apply_declared_settings(Catalog& catalog, const std::string& name,
+                                     const DeclaredTopic& wanted) {
+  VARVE_TRY(apply_if_harmless(catalog, name, declared_config(wanted)));
+  for (const auto& setting : wanted.settings)
+    VARVE_TRY(apply_if_harmless(catalog, name, {setting}));
+  return {};
+}
+
+struct DeclaredDifference {
+  std::string setting{};
+  std::string declared{};
+  std::string actual{};
+};
+
+// Without the partitions, whose declared number is a minimum.
+std::vector<DeclaredDifference> declared_differences(const Catalog& catalog,
+                                                     const TopicMetadata& topic,
+                                                     const DeclaredTopic& wanted) {
+  std::vector<DeclaredDifference> all;
+  if (const std::int64_t factor = topic.partitions.at(0).factor;
+      wanted.replicas > 0 && wanted.replicas != factor)
+    all.push_back({"replicas", std::to_string(wanted.replicas), std::to_string(factor)});
+  if (wanted.settings.empty()) return all;
+  for (const ConfigEntry& entry : catalog.describe_config(topic)) {
+    const auto declared = wanted.settings.find(entry.name);
+    if (declared != wanted.settings.end() && common::trimmed(declared->second) != entry.value)
+      all.push_back({entry.name, declared->second, entry.value});
+  }
+  return all;
+}
+
+void log_declared_differences(const Catalog& catalog, const TopicMetadata& topic,
                               const DeclaredTopic& wanted) {
-  const auto& logger = service.options().logger;
-  if (!logger || logger->level() > LogLevel::warn) return;
-  const auto compare = [&](std::string_view setting, const auto& declared, const auto& actual) {
-    const std::string texts[] = {fmt::to_string(declared), fmt::to_string(actual)};
+  std::vector<DeclaredDifference> all = declared_differences(catalog, topic, wanted);
+  if (wanted.partitions > 0 && wanted.partitions != std::ssize(topic.partitions)) {
+    all.insert(all.begin(), {"partitions", std::to_string(wanted.partitions),
+                             std::to_string(topic.partitions.size())});
+  }
+  for (const auto& [setting, declared, actual] : all) {
     const LogField fields[] = {
-        {"topic", topic.name}, {"setting", setting}, {"declared", texts[0]}, {"actual", texts[1]}};
-    if (texts[0] != texts[1]) logger->log({LogLevel::warn, "declared_topic_differs", fields});
-  };
-  if (wanted.partitions > 0) compare("partitions", wanted.partitions, topic.partitions.size());
-  if (wanted.replicas > 0)
-    compare("replicas", wanted.replicas, describe_replication(service, topic).replicas);
-  for (const ConfigEntry& entry : service.catalog().describe_config(topic))
-    if (const auto declared = wanted.settings.find(entry.name); declared != wanted.settings.end())
-      compare(entry.name, declared->second, entry.value);
+        {"topic", topic.name}, {"setting", setting}, {"declared", declared}, {"actual", actual}};
+    log_declaration(catalog, LogLevel::warn, "declared_topic_differs", fields);
+  }
+}
+
+void add_declaration_findings(const Catalog& catalog, const DeclaredTopics& topics, Findings& all) {
+  static constexpr Check differs{"declaration-differs", Severity::warning};
+  if (catalog.is_declaring()) return;
+  for (const auto& [name, wanted] : topics) {
+    const TopicPtr topic = catalog.topic(name);
+    if (!topic) continue;
+    const auto found = declared_differences(catalog, *topic, wanted);
+    if (found.empty()) continue;
+    const auto& [setting, declared, actual] = found.front();
+    all.emplace_back(
+        differs,
+        fmt::format("topic '{0}' has {1}={2:.100}, but is declared with {1}={3:.100}", name,
+                    setting, actual, declared),
+        fmt::format("change the topic with 'varve {}', or change topics.declared and restart",
+                    setting == "replicas" ? "partition replicate" : "topic alter"),
+        FindingScope{name});
+  }
 }
 
 }  // namespace
@@ -98,10 +188,20 @@ Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics
                  fmt::format("cannot create the declared topic '{}': {}", name, status.message));
   }
   for (const auto& [name, wanted] : topics)
+    VARVE_TRY(apply_declared_settings(catalog, name, wanted));
+  for (const auto& [name, wanted] : topics)
     if (const TopicPtr topic = catalog.topic(name))
-      log_declared_differences(*broker.service(), *topic, wanted);
+      log_declared_differences(catalog, *topic, wanted);
   catalog.set_declaring(false);
   return {};
+}
+
+std::shared_ptr<void> watch_declared_topics(Broker& broker, const DeclaredTopics& topics) {
+  DirectService& node = broker.service()->direct();
+  return std::make_shared<FindingSource>(*node.finding_board(),
+                                         [&catalog = node.catalog(), &topics](Findings& all) {
+                                           add_declaration_findings(catalog, topics, all);
+                                         });
 }
 
 }  // namespace varve::inline v0::stream

@@ -4,6 +4,7 @@ import unittest
 
 from common import make_admin, make_producer, read_all, results, send, values_of
 from confluent_kafka.admin import ConfigResource, NewTopic
+from varve_cluster import varve
 from varve_server import TIMEOUT, Server
 
 
@@ -23,6 +24,28 @@ class DeclaredTopics(unittest.TestCase):
             self.assertEqual(values_of(read_all(server.address, "a")), [b"v"])
             self.assertEqual([one["setting"] for one in server.events("declared_topic_differs")],
                              ["partitions", "retention.ms"])
+
+    def test_a_restart_applies_what_keeps_more_and_reports_the_rest(self):
+        def settings():
+            admin = make_admin(server.address)
+            [found] = results(admin.describe_configs([ConfigResource("topic", "a")]))
+            return [found[name].value for name in ("retention.ms", "max.message.bytes")]
+
+        def restart(declaration):
+            server.stop()
+            server.arguments = ["--topic", declaration]
+            server.start()
+            return varve("health", "-b", server.address, check=False).stdout
+
+        with Server(arguments=["--topic", "a:retention.ms=7d"]) as server:
+            self.assertEqual(restart("a:retention.ms=30d"), "healthy\n")
+            self.assertEqual(settings(), ["2592000000", "1048588"])
+            health = restart("a:retention.ms=1d:max.message.bytes=5000")
+            self.assertEqual(settings(), ["2592000000", "5000"])
+            self.assertIn("is declared with retention.ms=86400000", health)
+            self.assertIn("varve topic alter", health)
+            varve("topic", "alter", "a", "--retention", "1d", "-b", server.address)
+            self.assertEqual(varve("health", "-b", server.address).stdout, "healthy\n")
 
     def test_a_second_declaration_changes_only_what_it_names(self):
         first = "a:3:cleanup.policy=compact:retention.ms=1"
