@@ -35,7 +35,10 @@ Machines::Machines(const Plan& plan, fs::path directory)
     options.reuse_segments = plan.seed % 4 != 0;
     if (features.encryption) options.cipher = encrypt::make_cipher(keys, 1).value();
     if (features.store)
-      options.tier = {.store = store, .cache_bytes = sizes.tier_cache_bytes, .download_threads = 2};
+      options.tier = {.store = store,
+                      .cache_bytes = sizes.tier_cache_bytes,
+                      .download_threads = 2,
+                      .deletion_delay = 0s};
     if (!features.is_cluster) continue;
     added.membership = {.listen = address,
                         .peers = peers,

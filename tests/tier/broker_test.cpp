@@ -56,7 +56,8 @@ struct TieredBroker {
     options.tier = {.store = store,
                     .restore = restore,
                     .interval = std::chrono::milliseconds(10),
-                    .force_restore = restore};  // so that no attempt has to watch the store
+                    .force_restore = restore,  // so that no attempt has to watch the store
+                    .deletion_delay = {}};
     return stream::Broker::open(volume, options).and_then([&](stream::Broker opened) {
       broker.emplace(std::move(opened));
       return Result<void>();

@@ -162,6 +162,69 @@ TEST_CASE("claim: a disk snapshot beside its running original changes no object"
   CHECK(site.segments() == before);
 }
 
+TEST_CASE("claim: a snapshot that takes itself for its stopped original deletes nothing",
+          "[tier]") {
+  Site site = each_kind_of_site();
+  const std::string deletion = GENERATE("topic", "records", "retention");
+  CAPTURE(deletion);
+  site.stop_claiming();
+  site.create(Site::tiered(), {2, 3, 1});
+  const Strings values = site.write("some", 80);
+  site.await_trimmed();
+  site.back_up("original");
+  // The directories themselves are the snapshot, and so must the files that return be.
+  for (const std::int32_t id : site.ids()) {
+    std::filesystem::remove_all(site.backup_of("original", id) / "_stamp");
+    site.nodes.node(id).broker_options.tier.deletion_delay = stream::TierOptions().deletion_delay;
+  }
+  const Strings before = site.segments();
+  site.start();
+  site.write("rehearsed", 30);
+  if (deletion == "topic") site.broker().remove_topic("t").value();
+  if (deletion == "records") site.delete_records(site.end());
+  if (deletion == "retention")
+    site.alter({{"remote.storage.enable", "true"}, {"retention.ms", "1"}});
+  REQUIRE(comes_true([&] { return site.events("tier_deletion_delayed") > 0; }));
+  if (deletion == "records") {
+    const Strings more = site.write("more", 40);
+    site.await_archived();
+    CHECK(site.read(110) == more);
+  }
+  std::this_thread::sleep_for(2s);
+  CHECK(site.has_all(before));
+
+  site.restore("original");
+  site.start();
+  const Strings later = site.write("later", 40);
+  site.await_archived();
+  CHECK(site.read() == values + later);
+}
+
+TEST_CASE("claim: a delayed deletion happens, however often the broker restarts", "[tier]") {
+  Site site = each_kind_of_site();
+  const bool deletes_topic = GENERATE(true, false);
+  const bool restarts = GENERATE(true, false);
+  CAPTURE(deletes_topic, restarts);
+  for (const std::int32_t id : site.ids())
+    site.nodes.node(id).broker_options.tier.deletion_delay = 12s;
+  site.create(Site::tiered(), {2, 3, 1});
+  site.write("some", 40);
+  site.await_archived();
+  site.stop();
+  site.start();
+  const std::string oldest = site.segments().at(0);
+  deletes_topic ? site.broker().remove_topic("t").value() : site.delete_records(30);
+  REQUIRE(comes_true([&] { return site.events("tier_deletion_delayed") > 0; }));
+  CHECK(site.has_all({oldest}));
+  for (int round = 0; restarts && site.has_all({oldest}); ++round) {
+    REQUIRE(round < 10);
+    site.stop();
+    site.start();
+    std::this_thread::sleep_for(5s);
+  }
+  CHECK(comes_true([&] { return !site.has_all({oldest}); }));
+}
+
 TEST_CASE("claim: a start tells a twin from its own nodes and from a late write", "[tier]") {
   using Verdict = stream::TwinWatch::Verdict;
   stream::SignOfLife sign{{1}, 0, 10s};

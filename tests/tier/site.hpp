@@ -53,7 +53,7 @@ class Site {
   explicit Site(std::int32_t size) : nodes(size), size_(size) {
     for (const std::int32_t id : ids()) {
       stream::BrokerOptions& options = nodes.node(id).broker_options;
-      options.tier = {.store = store, .interval = 10ms};
+      options.tier = {.store = store, .interval = 10ms, .deletion_delay = 0ms};
       nodes.node(id).options.handover_timeout = 0ms;
       options.expiration_interval = 50ms;
       options.topic_defaults = {{"segment.bytes", "16384"}};

@@ -38,6 +38,10 @@ struct TierOptions {
 
   // With `restore`: skip the check that the owner has stopped, as force_claim() does.
   bool force_restore = false;
+
+  // A disk snapshot of a stopped broker cannot tell that it is a copy. So until a broker has run for
+  // this long, it deletes objects only this long after their records. Zero: no delay. At most a year.
+  std::chrono::milliseconds deletion_delay = std::chrono::hours(24);
 };
 
 // Whether claim_store() takes a store that no broker has used. Archived records cannot be read there.

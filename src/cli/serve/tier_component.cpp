@@ -42,6 +42,7 @@ class TierComponent final : public Component {
     settings.add_count("tier.upload_threads", options_.upload_threads);
     settings.add_count("tier.download_threads", options_.download_threads);
     settings.add_duration("tier.interval", options_.interval);
+    settings.add_duration("tier.deletion_delay", options_.deletion_delay, {});
     settings.add_path("tier.metrics_file", metrics_file_);
   }
 

@@ -148,8 +148,14 @@ Result<void> ClusterNode::open_tiering() {
   ports.write = [this](std::vector<KeyValue> changes, Done<Status> done) {
     const auto table = agent_.table();
     const auto leadership = table ? table->leadership() : std::nullopt;
-    if (!leadership) return done({stream::Errc::not_controller, "this node is not the controller"});
-    table->write(*leadership, std::move(changes), std::move(done));
+    if (leadership) return table->write(*leadership, std::move(changes), std::move(done));
+    constexpr std::string_view values = "value/tier/";
+    for (KeyValue& change : changes) {
+      if (!change.key.starts_with(values))
+        return done({stream::Errc::not_controller, "this node is not the controller"});
+      change.key.erase(0, values.size());
+    }
+    catalog_.write_values("tier", std::move(changes), std::move(done));
   };
   ports.is_controller = [this] {
     const auto table = agent_.table();

@@ -8,6 +8,7 @@
 #include "stream/format/wire.hpp"
 #include "stream/partition/partition.hpp"
 #include "stream/tiering/continuation.hpp"
+#include "stream/tiering/deletion_delay.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "stream/transaction/restores.hpp"
@@ -399,8 +400,8 @@ Result<void> Bucket::discard_partitions(const TopicMetadata& topic, ObjectDelete
     const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
     VARVE_TRY_ASSIGN(const auto objects, store_.list(archive_prefix(folder), stop));
     for (const tier::ObjectInfo& object : objects) deleter.add({object.key});
-    if (context_.metadata->get(archive_start_key(folder)))
-      VARVE_TRY(context_.metadata->write({{archive_start_key(folder)}}));
+    for (const std::string& key : {archive_start_key(folder), delayed_deletion_key(folder)})
+      if (context_.metadata->get(key)) VARVE_TRY(context_.metadata->write({{key}}));
   }
   return {};
 }

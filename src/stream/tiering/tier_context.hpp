@@ -32,6 +32,7 @@ struct TierContext {
   std::atomic<std::uint64_t> uploaded_bytes{0};
   std::atomic<std::uint64_t> errors{0};
   StoreRefusals refusals{broker.findings};
+  const Clock::time_point started = Clock::now();
 
   // Empty unless the broker has been restored.
   std::string restore_token() const { return metadata->get(restore_token_key()).value_or(""); }

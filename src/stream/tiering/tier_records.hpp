@@ -24,7 +24,7 @@ class TierRecords {
 
   virtual std::vector<KeyValue> scan(std::string_view prefix) const = 0;
   virtual std::optional<std::string> get(std::string_view key) const = 0;
-  // Blocks. In a cluster only the controller can write.
+  // Blocks. In a cluster only the controller can write, except to the values of the space "tier".
   virtual Result<void> write(std::vector<KeyValue> changes) = 0;
   // Blocks until this node has applied all earlier changes, also those of other keys.
   virtual Result<void> sync() = 0;

@@ -433,7 +433,7 @@ Result<void> TieredPartition::expire(Partition& partition, const PartitionView& 
   const Timestamp now = context_.broker.expiry_time();
   const Offset kept = archive.retention_start(uploader_.total(), now, &view.log->core());
   if (kept.value > detail::limit(Deletion::expiry, partition.holds()).offset) return {};
-  const bool moves = kept > archive.offsets().begin;
+  const bool moves = kept > std::max(archive.offsets().begin, uploader_.deleted());
   if (moves && !view.replicated) VARVE_TRY(truncate_prefix(as_number(kept)));
   expired_ = as_number(kept);  // hidden even while there is no controller
   if (moves && view.replicated) overdue_.delete_below(partition, kept);

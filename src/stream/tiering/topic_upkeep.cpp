@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "stream/tiering/deletion_delay.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -49,10 +50,13 @@ Result<void> TopicUpkeep::advance(const std::string& key, const std::shared_ptr<
 }
 
 Result<void> TopicUpkeep::erase(const std::string& key, Erasure& erasure) {
+  const std::string subject = to_text(erasure.topic.id);
+  if (due_deletion(context_, subject, 0, 1) == 0) return {};
   if (!erasure.listed) VARVE_TRY(bucket_.discard_partitions(erasure.topic, erasure.deleter));
   erasure.listed = true;
   VARVE_TRY(erasure.deleter.run());
-  return erasure.deleter.empty() ? context_.metadata->write({{key}}) : Result<void>();
+  if (!erasure.deleter.empty()) return {};
+  return context_.metadata->write({{key}, {delayed_deletion_key(subject)}});
 }
 
 bool TopicUpkeep::is_failing() const {

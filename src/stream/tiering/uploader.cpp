@@ -6,6 +6,7 @@
 
 #include "stream/partition/time_range_lookup.hpp"
 #include "stream/tiering/continuation.hpp"
+#include "stream/tiering/deletion_delay.hpp"
 #include "stream/tiering/head_listing.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -144,7 +145,9 @@ Result<void> Uploader::push(Partition& partition, const PartitionView& view, tie
 }
 
 Result<void> Uploader::expire(tier::Archive& archive, Offset start) {
-  VARVE_TRY_ASSIGN(const auto keys, archive.expire_prefix(start));
+  const std::int64_t due =
+      due_deletion(context_, folder_, as_number(archive.offsets().begin), as_number(start));
+  VARVE_TRY_ASSIGN(const auto keys, archive.expire_prefix(as_offset(due)));
   deleter_.add(keys);
   return {};
 }

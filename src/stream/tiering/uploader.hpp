@@ -84,7 +84,7 @@ class Uploader {
   Result<void> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
                     OffsetRange offsets, const Uploaded& uploaded);
 
-  // Moves the archive's start, and leaves the objects before it to the deleter.
+  // Moves the archive's start as far as that is due, and leaves the earlier objects to the deleter.
   Result<void> expire(tier::Archive& archive, Offset start);
 
   // Stores the least timestamps that the store lacks, and deletes those of expired objects.

@@ -63,7 +63,9 @@ Result<void> check_options(const BrokerOptions& options, bool in_cluster) {
        {within(tier.upload_threads, 1, 64), "tier.upload_threads must be 1 to 64"},
        {within(tier.download_threads, 1, 64), "tier.download_threads must be 1 to 64"},
        {tier.interval > Millis(0) && tier.interval <= std::chrono::hours(24),
-        "tier.interval must be from 1 ms to 24 hours"}},
+        "tier.interval must be from 1 ms to 24 hours"},
+       {tier.deletion_delay >= Millis(0) && tier.deletion_delay <= std::chrono::days(365),
+        "tier.deletion_delay must be from 0 to 365 days"}},
       "BrokerOptions::"));
   const std::pair<const char*, Millis> times[] = {
       {"flush_delay", options.flush_delay},

@@ -29,7 +29,8 @@ class TieredCluster(unittest.TestCase):
 
     def setUp(self):
         self.store = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        settings = {**FAST_ELECTIONS, "tier.url": self.store.as_uri(), "tier.interval": "100ms"}
+        settings = {**FAST_ELECTIONS, "tier.url": self.store.as_uri(), "tier.interval": "100ms",
+                    "tier.deletion_delay": "0"}
         self.cluster = self.enterContext(Cluster(
             3, settings, prepare=lambda node: setattr(node, "command", self.command)))
         self.values = []

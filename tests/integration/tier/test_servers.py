@@ -90,7 +90,7 @@ class WithService:
         return proxy
 
     def broker(self, url):
-        server = Server({"tier.interval": "100ms", "tier.attempts": 2,
+        server = Server({"tier.interval": "100ms", "tier.attempts": 2, "tier.deletion_delay": "0",
                          "topics.defaults.remote.storage.enable": "true",
                          "topics.defaults.local.retention.bytes": LOCAL_BYTES,
                          "topics.defaults.segment.bytes": LOCAL_BYTES // 4}, ["--tier", url])
@@ -180,7 +180,7 @@ class S3(AnyService, unittest.TestCase):
     def cluster_with(self, lines, tiered=True):
         """Returns a cluster, the partition's leader and its two followers."""
         cluster = self.enterContext(Cluster(3, {
-            "tier.url": self.url, "tier.interval": "100ms",
+            "tier.url": self.url, "tier.interval": "100ms", "tier.deletion_delay": "0",
             "topics.defaults.remote.storage.enable": json.dumps(tiered),
             "topics.defaults.segment.bytes": LOCAL_BYTES // 4}))
         topic(cluster.nodes[0], "create", "--partitions", 1)

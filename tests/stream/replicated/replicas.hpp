@@ -110,6 +110,7 @@ class Replicas {
     options_.expiration_interval = 50ms;
     options_.topic_defaults = {{"segment.bytes", "16384"}};
     options_.tier = tier;
+    options_.tier.deletion_delay = {};
     for (Node& node : nodes_) {
       const Millis election = never_leads == founders_.size() ? 10min : 1s;
       node.raft.emplace(raft::Node::start({.election = election, .heartbeat = 50ms}).value());
