@@ -21,11 +21,18 @@ namespace {
 using stream::BackupAction;
 using stream::BackupStep;
 
+stream::Broker open_restored(const std::filesystem::path& backup, const std::filesystem::path& to) {
+  CHECK(fails_with(stream::Broker::open(backup), "varve restore"));
+  stream::restore_broker(backup, to).value();
+  return stream::Broker::open(to).value();
+}
+
 struct BackupCopy final : stream::ServiceCalls {
   explicit BackupCopy(const std::filesystem::path& path)
-      : broker(stream::Broker::open(path).value()) {}
+      : broker(open_restored(path, restored.path())) {}
   stream::Service& service() override { return *broker.service(); }
 
+  test::TempDir restored;
   stream::Broker broker;
 };
 

@@ -1,6 +1,7 @@
 // Folders that were deleted behind the broker's back.
 #include "stream/rig.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/stream/backup.hpp"
 
 namespace varve::stream {
 namespace {
@@ -89,8 +90,32 @@ TEST_CASE("missing folders: an emptied broker stops writing, and does not start 
   CHECK(Broker::open(rig.directory.path()));
 }
 
+TEST_CASE("missing folders: a stopped broker that lost its metadata needs a salvage") {
+  RunningBroker rig;
+  rig.broker.reset();
+  const std::filesystem::path directory = rig.directory.path();
+  const auto [prefix, keeps_folders] =
+      GENERATE(std::pair("", true), std::pair("_metadata", true), std::pair("_metadata", false));
+  rig.wipe(prefix, keeps_folders);
+  for (int start = 0; start < 2; ++start) {
+    const auto refused = Broker::open(directory);
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error() == varve::Errc::corrupt);
+    CHECK_THAT(refused.error().message(),
+               Catch::Contains("_metadata is missing") && Catch::Contains("varve salvage"));
+  }
+  CHECK(std::ranges::any_of(verify_broker(directory).value(), [](const VerifiedFolder& one) {
+    return one.folder == "_metadata" && !one.report.intact();
+  }));
+  CHECK(!restore_broker(directory, test::TempDir().path() / "copy"));
+  CHECK(salvage_broker(directory).value().at(0).folder == "_metadata");
+  rig.broker = Broker::open(directory).value();
+  rig.broker->create_topic("t").value();
+  CHECK(rig.produce(0).base_offset == 0);
+}
+
 TEST_CASE("missing folders: a broker does not start without a table that it had") {
-  const std::string folder = GENERATE("_metadata", "_groups", "_transactions");
+  const std::string folder = GENERATE("_groups", "_transactions");
   Rig rig;
   rig.create();
   rig.init("id");

@@ -3,10 +3,11 @@
 #include <algorithm>
 
 #include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/log_file.hpp"
+#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/record.hpp"
-#include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -63,7 +64,38 @@ Result<std::set<std::string>> log_folders(const std::filesystem::path& directory
 
 bool is_blank_folder(const std::filesystem::path& directory, const std::string& folder) {
   const auto names = names_in(directory / folder);
-  return names && names->size() == names->count("LOCK") && !path_exists(directory / backup_stamp);
+  return names && names->size() == names->count("LOCK");
+}
+
+bool counts_as_empty_log(const std::filesystem::path& directory, const std::string& folder) {
+  return folder != metadata_table && is_blank_folder(directory, folder) &&
+         !path_exists(directory / backup_stamp);
+}
+
+Result<void> check_broker_directory(Volume& volume) {
+  const std::filesystem::path directory = volume.describe();
+  // A start replaces the stamps, so the backup's own is alone only until then.
+  if (path_exists(directory / backup_stamp) &&
+      names_in((directory / backup_stamp).parent_path()).value_or(std::set<std::string>()).size() ==
+          1) {
+    return Error(varve::Errc::invalid_argument,
+                 directory.string() +
+                     " is a backup, which a broker would change; make a copy to start on with "
+                     "'varve restore' (stream::restore_broker)");
+  }
+  const auto metadata = volume.open(metadata_table, false);
+  if (metadata ? detail::may_hold_log(**metadata) : !detail::is_missing(metadata.error()))
+    return {};
+  // These are created after the metadata, so the directory is not a new one.
+  for (const char* folder : {groups_table, transactions_table, producer_files, "_reserve"}) {
+    if (!volume.open(folder, false)) continue;
+    return detail::advised({varve::Errc::corrupt,
+                            "the log in " + (directory / metadata_table).string() + " is missing"},
+                           "; restore a backup, or run `varve salvage " + directory.string() +
+                               "` to continue without the topics and users that it had",
+                           detail::Advice::restore);
+  }
+  return {};
 }
 
 Result<std::unique_ptr<StorageLock>> lock_broker(const std::filesystem::path& directory) {

@@ -7,6 +7,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/log.hpp"
 #include "varve/snapshot.hpp"
 
 namespace varve::inline v0::stream {
@@ -25,7 +26,7 @@ Damage folder_damage(const std::string& folder, std::string what) {
 
 Result<VerifyReport> verify_folder(const std::filesystem::path& directory,
                                    const std::string& folder) {
-  if (is_blank_folder(directory, folder)) return VerifyReport();
+  if (counts_as_empty_log(directory, folder)) return VerifyReport();
   auto report = verify(directory / folder);
   if (report && report->intact()) return report;
   VARVE_TRY_ASSIGN(const auto expected, log_folders(directory));
@@ -54,6 +55,11 @@ Result<SalvagedFolder> salvage_replica(const std::filesystem::path& directory,
                             copy.string()};
 }
 
+Result<void> create_empty_log(const std::shared_ptr<StorageBackend>& storage) {
+  VARVE_TRY_ASSIGN(Log log, Log::open(storage));
+  return log.close();
+}
+
 Result<SalvagedFolder> salvage_folder(const std::filesystem::path& directory,
                                       const std::string& folder) {
   // Salvaging the journal would hide its loss from the logs that need it.
@@ -65,8 +71,10 @@ Result<SalvagedFolder> salvage_folder(const std::filesystem::path& directory,
   std::error_code ignored;
   std::filesystem::remove(directory / backup_stamp, ignored);
   VARVE_TRY_ASSIGN(const auto storage, open_restore_target(directory / folder));
-  if (is_blank_folder(directory, folder))
+  if (is_blank_folder(directory, folder)) {
+    if (folder == metadata_table) VARVE_TRY(create_empty_log(storage));
     return SalvagedFolder{folder, {true, 0, {folder_damage(folder, "the whole log is missing")}}};
+  }
   VARVE_TRY_ASSIGN(SalvageReport report, salvage(*storage));
   return SalvagedFolder{folder, std::move(report)};
 }
@@ -77,7 +85,7 @@ Result<std::uint64_t> restore_folder(Volume& from, const std::string& folder,
   // Without it, the broker reads the producers' state from the log.
   if (const auto producers = read_producer_snapshot(from, folder))
     VARVE_TRY(target.add_producers(folder, *producers));
-  if (is_blank_folder(from.describe(), folder)) return std::uint64_t{0};
+  if (counts_as_empty_log(from.describe(), folder)) return std::uint64_t{0};
   const auto source = from.open(folder, false);
   const auto copied =
       source.has_value() ? restore(**source, *to, {.epoch = CopyEpoch::next}) : source.error();
@@ -85,6 +93,41 @@ Result<std::uint64_t> restore_folder(Volume& from, const std::string& folder,
   if (!lacks_log(copied.error())) return copied.error();
   return Error(varve::Errc::corrupt, from.describe() + "/" + folder + " is missing");
 }
+
+// Keeps a broker from changing a directory while it is copied. One that is read-only here cannot be
+// locked, and may be writable elsewhere. There it notices a broker instead.
+class StoppedBroker {
+ public:
+  static Result<StoppedBroker> hold(const std::filesystem::path& directory) {
+    StoppedBroker held(directory);
+    auto lock = lock_broker(directory);
+    if (!lock.has_value() && lock.error() == varve::Errc::locked) return lock.error();
+    if (lock.has_value()) held.lock_ = *std::move(lock);
+    VARVE_TRY(held.check());
+    return held;
+  }
+
+  // Errors: varve::Errc::locked if a broker is running, or has started since hold().
+  Result<void> check() const {
+    if (lock_) return {};
+    const auto metadata = open_file_storage(directory_ / metadata_table, false);
+    if (!(metadata && (*metadata)->has_running_writer()) && stamps() == stamps_) return {};
+    return Error(varve::Errc::locked, "a broker is using " + directory_.string());
+  }
+
+ private:
+  explicit StoppedBroker(std::filesystem::path directory)
+      : directory_(std::move(directory)), stamps_(stamps()) {}
+
+  // Each start makes a new one.
+  std::set<std::string> stamps() const {
+    return names_in((directory_ / copy_stamp).parent_path()).value_or(std::set<std::string>());
+  }
+
+  std::filesystem::path directory_;
+  std::set<std::string> stamps_;
+  std::unique_ptr<StorageLock> lock_;
+};
 
 }  // namespace
 
@@ -97,12 +140,8 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
                      " has only one node's part of a cluster; copy the running cluster "
                      "with 'varve backup --broker HOST:PORT TO'");
   }
-  const auto lock = lock_broker(from);
+  VARVE_TRY_ASSIGN(const StoppedBroker stopped, StoppedBroker::hold(from));
   VARVE_TRY_ASSIGN(auto folders, log_folders(from));
-  // A backup may be read-only. Its stamp shows that no broker has started on it.
-  const bool is_backup = path_exists(from / backup_stamp);
-  const bool is_unused = is_backup || path_exists(from / copy_stamp);
-  if (!lock.has_value() && (lock.error() == varve::Errc::locked || !is_unused)) return lock.error();
   folders.erase(shared_journal);  // the copy of each log includes its part
   VARVE_TRY_ASSIGN(const auto source, open_file_volume(from));
   VARVE_TRY(open_restore_target(to, file_mode));
@@ -117,7 +156,10 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
   }
   if (auto contents = read_contents(from))
     VARVE_TRY(store_contents(to, *std::move(contents), file_mode));
-  VARVE_TRY(target.commit(is_backup ? backup_stamp : copy_stamp, folders));
+  VARVE_TRY(stopped.check());
+  if (path_exists(from / backup_stamp))
+    VARVE_TRY(store_small_file(to / backup_stamp, "", file_mode));
+  VARVE_TRY(target.commit(copy_stamp, folders));
   return report;
 }
 
@@ -135,7 +177,9 @@ Result<std::vector<VerifiedFolder>> verify_broker(const std::filesystem::path& d
 
 Result<std::vector<SalvagedFolder>> salvage_broker(const std::filesystem::path& directory,
                                                    const Progress& progress) {
-  VARVE_TRY(log_folders(directory));
+  VARVE_TRY_ASSIGN(const auto folders, log_folders(directory));
+  if (folders.contains(metadata_table) && !path_exists(directory / metadata_table))
+    VARVE_TRY(open_restore_target(directory / metadata_table));  // for the lock
   VARVE_TRY_ASSIGN(auto lock, lock_broker(directory));
   VARVE_TRY_ASSIGN(const auto verified, verify_broker(directory, progress));
   std::vector<SalvagedFolder> all;

@@ -4,8 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "stream/backup/broker_directory.hpp"
 #include "stream/base/anchored_volume.hpp"
-#include "stream/base/missing_folder.hpp"
 #include "stream/base/watched_request.hpp"
 #include "stream/coordinator/coordinator_shard.hpp"
 #include "stream/node/disk_keeper.hpp"
@@ -65,10 +65,7 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
                        "address (--cluster, or cluster::open_broker)");
     }
     VARVE_TRY(AnchoredVolume::check_start(*context_.volume, "_metadata"));
-    // These are created after the metadata, so the directory is not a new one.
-    for (const char* folder : {"_groups", "_transactions", "_producers", "_reserve"})
-      if (context_.volume->open(folder, false))
-        VARVE_TRY(require_folder(*context_.volume, "_metadata"));
+    VARVE_TRY(check_broker_directory(*context_.volume));
     VARVE_TRY(metadata_.open(true));  // its lock is the broker's
     context_.volume = std::make_shared<AnchoredVolume>(context_.volume, "_metadata",
                                                        AnchoredVolume::NextStart::refused);
