@@ -1,6 +1,7 @@
 #include "admin_request.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <thread>
 
 #include <fmt/format.h>
@@ -70,16 +71,19 @@ void on_admin(Command& command, AdminAction run) {
   command
       .option("--cluster", "NAME", connection.options.name, "Name of the cluster (default: varve)")
       .variable("VARVE_CLUSTER_NAME");
+  // `varve serve` reads the second set too, so it suits only a node's own environment.
+  const std::string tls_prefix =
+      ::secure_getenv("VARVE_ADMIN_CERTIFICATE") != nullptr ? "VARVE_ADMIN_" : "VARVE_CLUSTER_";
   const Flag certificate =
       command
           .option("--certificate", "FILE", tls.certificate,
                   "Use TLS with this certificate; requires --key and --authority")
-          .variable("VARVE_CLUSTER_CERTIFICATE");
+          .variable(tls_prefix + "CERTIFICATE");
   const Flag key = command.option("--key", "FILE", tls.key, "Private key of the certificate")
-                       .variable("VARVE_CLUSTER_KEY");
+                       .variable(tls_prefix + "KEY");
   const Flag authority =
       command.option("--authority", "FILE", tls.authority, "CA that signed the nodes' certificates")
-          .variable("VARVE_CLUSTER_AUTHORITY");
+          .variable(tls_prefix + "AUTHORITY");
   certificate.needs(key).needs(authority);
   key.needs(certificate);
   authority.needs(certificate);

@@ -59,7 +59,9 @@ Error unknown_name(std::string_view what, std::string_view given, const std::str
 
 // Variables of varve's client commands, and those that Kubernetes sets for a service named varve.
 bool is_foreign_variable(const std::string& name) {
-  constexpr std::array others{"BROKER", "USER", "PASSWORD", "NEW_PASSWORD", "PROFILE", "CONFIG"};
+  constexpr std::array others{"BROKER",         "USER",   "PASSWORD",          "NEW_PASSWORD",
+                              "PROFILE",        "CONFIG", "ADMIN_CERTIFICATE", "ADMIN_KEY",
+                              "ADMIN_AUTHORITY"};
   const auto contains = [&](const char* part) { return name.find(part) != std::string::npos; };
   return std::ranges::find(others, name.substr(variable_prefix.size())) != others.end() ||
          contains("_SERVICE_HOST") || contains("_SERVICE_PORT") || contains("_PORT_");
