@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "kafka/handlers/brokers.hpp"
+#include "kafka/handlers/one_copy.hpp"
 #include "kafka/handlers/support.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/topic/broker_settings.hpp"
@@ -163,6 +164,8 @@ void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest al
   }
   if (resource.type == group_resource)
     return audit_of(call).alter_group_config(alter, then_set_status(call, answer));
+  for (stream::ConfigChange& change : alter.changes)
+    change.value = fitted_to_one_copy(call, change.name, std::move(change.value));
   audit_of(call).alter_config(std::move(alter), then_set_status(call, answer));
 }
 

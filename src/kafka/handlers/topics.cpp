@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "auth/access_outcomes.hpp"
+#include "kafka/handlers/one_copy.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -81,10 +83,25 @@ void set_created(const Call& call, CreatedTopic& answer, stream::TopicResult res
                               static_cast<std::int8_t>(entry.source)});
 }
 
+// Tools such as Kafka Connect retry these refusals, and then show only a timeout.
+void note_creation(const Call& call, const std::string& topic, const stream::Status& status) {
+  stream::Outcomes* const outcomes = call.service().outcomes();
+  if (outcomes == nullptr) return;
+  const bool is_refused =
+      status.code == Code::invalid_replication_factor || status.code == Code::invalid_config;
+  const auth::Principal& client = call.session().principal;
+  outcomes->note_client("requests to create a topic", {topic.substr(0, 255)},
+                        auth::key_of_caller(client.host, client.name),
+                        is_refused ? "the reply: " + status.message : "");
+}
+
 void create_topic(Call& call, NewTopic& topic, bool validate_only, CreatedTopic& answer) {
   answer.error = authorize_creation(call, topic.name);
-  if (answer.error == Code::none) set_status(answer, check_replicas(call, topic));
   if (answer.error != Code::none) return;
+  if (stream::Status refusal = check_replicas(call, topic); !refusal.ok()) {
+    note_creation(call, topic.name, refusal);
+    return set_status(answer, std::move(refusal));
+  }
   stream::CreateTopicRequest create{.name = topic.name,
                                     .partitions = topic.partitions,
                                     .validate_only = validate_only,
@@ -98,10 +115,11 @@ void create_topic(Call& call, NewTopic& topic, bool validate_only, CreatedTopic&
   for (wire::Setting& setting : topic.configs) {
     if (!setting.value)
       return set_status(answer, {Code::invalid_config, setting.name + " has no value"});
-    create.config[setting.name] = *std::move(setting.value);
+    create.config[setting.name] = fitted_to_one_copy(call, setting.name, *std::move(setting.value));
   }
   audit_of(call).create_topic(std::move(create),
                               call.then<stream::TopicResult>([&call, &answer](auto result) {
+                                note_creation(call, answer.name, result.status);
                                 set_created(call, answer, std::move(result));
                               }));
 }
