@@ -10,6 +10,7 @@ endif()
 set(sources
     admin/admin.cpp
     admin/import.cpp
+    admin/init.cpp
     admin/readdress.cpp
     admin/recover.cpp
     metadata/backup_metadata.cpp

@@ -17,7 +17,7 @@ namespace varve::test {
 
 class Served {
  public:
-  // Each setting is KEY=VALUE.
+  // Each setting is KEY=VALUE. With cluster.peers it founds a cluster of one node.
   explicit Served(const std::vector<std::string>& settings = {}) : server_(arguments(settings)) {
     const bool ready = comes_true(
         [&] { return server_.errors().find("\"ready\"") != std::string::npos || server_.ended(); });
@@ -82,7 +82,12 @@ class Served {
   Arguments arguments(const std::vector<std::string>& settings) const {
     Arguments all{"serve", directory_.path() / "data", "--kafka", "127.0.0.1:0"};
     all.insert(all.end(), {"--log-format", "json", "--set", "groups.initial_rebalance_delay=0"});
-    for (const std::string& setting : settings) all.insert(all.end(), {"--set", setting});
+    for (const std::string& setting : settings) {
+      all.insert(all.end(), {"--set", setting});
+      if (!setting.starts_with("cluster.peers=")) continue;
+      const std::string address = setting.substr(setting.find('=') + 1);
+      REQUIRE(run_varve({"node", "init", directory_.path() / "data", address}).exit == 0);
+    }
     return all;
   }
 

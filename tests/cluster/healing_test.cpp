@@ -233,7 +233,7 @@ TEST_CASE("healing: a new node is filled at the limited rate", "[cluster][healin
   });
   const Strings values(12, std::string(125'000, '.'));
   for (const char* topic : {"a", "b"}) {
-    nodes[1].create_topic(topic).value();
+    nodes[1].create_topic(topic, {.replicas = 1}).value();
     append_values(nodes[1], topic, values);
   }
   nodes.start();

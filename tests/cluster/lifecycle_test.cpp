@@ -116,10 +116,17 @@ TEST_CASE("cluster: a wiped sole founder does not found a second cluster", "[clu
   CHECK(comes_true([&] { return nodes.replicas(metadata_topic).size() == 3; }));
   nodes.settle();
   const std::string id = status(nodes[1]).cluster_id;
+  append_values(nodes[1], "t", {"before"});
+  nodes.settle();
+  nodes.stop_all();
   nodes.wipe(1);
-  nodes.node(1).options.election = 2s;  // lengthens the search for a cluster on a busy machine
-  nodes.start({1});
+  nodes.open(1);
+  CHECK(!wait_until_ready(nodes[1], 30s));
+  CHECK_THAT(status(nodes[1]).waiting_for, Catch::Contains("varve node init"));
+  CHECK(init_cluster(nodes.node(1).directory, nodes.node(1).options).error() == Errc::locked);
+  nodes.start();
   CHECK(status(nodes[1]).cluster_id == id);
+  CHECK(all_values(nodes[1], "t") == Strings{"before"});
 }
 
 TEST_CASE("cluster: every node learns the others' endpoints", "[cluster][lifecycle]") {

@@ -140,7 +140,7 @@ TEST_CASE("cluster: a move survives the controller, and can be cancelled", "[clu
 TEST_CASE("cluster: a rebalance gives a new node its share", "[cluster][moves]") {
   TestCluster nodes(2);
   nodes.start();
-  nodes[1].create_topic("t", {.partitions = 6}).value();
+  nodes[1].create_topic("t", {.partitions = 6, .replicas = 2}).value();
   append_values(nodes[1], "t", numbered(0, 30));
   nodes.join();
   CHECK(comes_true([&] { return nodes.replicas(coordinator_topic).size() == 3; }));

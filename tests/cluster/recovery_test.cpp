@@ -127,7 +127,8 @@ TEST_CASE("cluster: an imported broker keeps its offsets and grows", "[cluster][
   CHECK(status(nodes[1]).cluster_id == id);
   nodes.join();
   nodes.join();
-  for (const char* topic : {"t", "unused"}) nodes.admin().set_replicas(topic, 3).value();
+  for (const char* topic : {"t", "unused"})
+    REQUIRE(comes_true([&] { return nodes.replicas(topic).size() == 3; }));
   CHECK(nodes[2].producer().value().append("t", {.value = bytes("v10")}).value().offset ==
         Offset{12});
   for (const auto topic : {metadata_topic, coordinator_topic})

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -67,6 +68,7 @@ class TestCluster {
     Options options{};
     std::shared_ptr<NodeEvents> events{};
     std::optional<stream::Broker> broker{};
+    bool has_started = false;
   };
 
   // The founders are not started, so that a test can change their options first.
@@ -106,6 +108,10 @@ class TestCluster {
 
   Result<void> try_open(std::int32_t id) {
     Node& one = node(id);
+    // As an operator does, once. A directory that a test has imported or restored refuses it.
+    if (!std::exchange(one.has_started, true) && one.options.peers.size() == 1)
+      (void)(one.volume ? init_cluster(one.volume, one.options, one.broker_options.cipher)
+                        : init_cluster(one.directory, one.options, one.broker_options.cipher));
     auto opened = one.volume ? open_broker(one.volume, one.broker_options, one.options)
                              : open_broker(one.directory, one.broker_options, one.options);
     if (!opened) return opened.error();

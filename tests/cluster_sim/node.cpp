@@ -51,6 +51,12 @@ void Node::start() {
 void Node::serve() {
   last_failure = "it is still opening";
   count("restart.process");
+  // As its operator does. A directory that has its identity refuses it.
+  if (membership && membership->peers.size() == 1) {
+    const auto founded = cluster::init_cluster(disk.root(), *membership, options.cipher);
+    if (!founded && founded.error() != varve::Errc::invalid_argument)
+      return void(last_failure = founded.error().message());
+  }
   auto opened = membership ? cluster::open_broker(disk.root(), options, *membership)
                            : stream::Broker::open(disk.root(), options);
   if (!opened) return void(last_failure = opened.error().message());

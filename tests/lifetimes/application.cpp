@@ -60,6 +60,7 @@ stream::Broker open_broker(const std::string& address) {
   node.listen = address;
   node.peers = {node.listen};
   node.tls = tls();
+  if (!std::filesystem::exists("broker")) cluster::init_cluster("broker", node, cipher()).value();
   stream::Broker broker = cluster::open_broker("broker", options, node).value();
   cluster::wait_until_ready(broker, std::chrono::minutes(1)).value();
   return broker;

@@ -59,9 +59,23 @@ VARVE_EXPORT Result<void> wait_until_ready(const stream::Broker& broker,
 // single-node broker.
 VARVE_EXPORT void hand_over(const stream::Broker& broker);
 
+// Makes an empty directory the only node of a new cluster, with the address and name in `options`.
+// open_broker() then starts it, and other nodes can join. Call it once, never at each start: after
+// the loss of this node's disk it would found a second cluster. `cipher` is BrokerOptions::cipher.
+// Blocks; any thread.
+//
+// Errors: varve::Errc::locked, varve::Errc::invalid_argument (the directory belongs to a broker or a
+// node, or the address has no host or port that others can use), or the system's.
+VARVE_EXPORT Result<void> init_cluster(const std::filesystem::path& directory,
+                                       const Options& options,
+                                       const std::shared_ptr<const Cipher>& cipher = nullptr);
+VARVE_EXPORT Result<void> init_cluster(std::shared_ptr<stream::Volume> volume,
+                                       const Options& options,
+                                       const std::shared_ptr<const Cipher>& cipher = nullptr);
+
 // Converts the directory of a stopped single-node broker, in place, into the only node of a new
 // cluster, with the address and name in `options`. Records, offsets, committed group offsets,
-// transactions, users and settings are kept. Topics have one replica until Admin::set_replicas().
+// transactions, users and settings are kept. Topics gain replicas as nodes join, up to three.
 // There is no way back. After a crash or an error, call it again; until it has succeeded, the
 // directory cannot be opened.
 //

@@ -24,6 +24,7 @@ struct Options {
   // `peers` are the addresses of the nodes that found the cluster together, including this one, and
   // are the same on each. The cluster starts once all of them are up. If it already exists, this
   // node joins it. `join` has addresses of any members; a DNS name stands for all its addresses.
+  // A node that is its only peer founds nothing; see init_cluster().
   std::vector<std::string> peers{};
   std::vector<std::string> join{};
 

@@ -1,5 +1,5 @@
-// varve node list, can-stop, finish-upgrade, decommission, recommission, remove, import, readdress
-// and recover.
+// varve node list, can-stop, finish-upgrade, decommission, recommission, remove, init, import,
+// readdress and recover.
 #include <algorithm>
 #include <random>
 #include <sstream>
@@ -247,6 +247,20 @@ Command& add_node_change(Command& parent, const std::string& name, const std::st
   return command;
 }
 
+Exit announce_first_node(std::string_view outcome, const cluster::Options& options) {
+  Report report(false);
+  report.line(fmt::format(
+      "{0}; start it with 'varve serve DIR --cluster {1} --peers {1} --cluster-name {2}'", outcome,
+      options.address, options.name));
+  return report.finish({});
+}
+
+Exit init_directory(NodeRequest& request) {
+  request.options.listen = request.options.address;
+  const auto done = cluster::init_cluster(request.directory, request.options, request.cipher);
+  return done ? announce_first_node("founded a cluster", request.options) : fail(done.error());
+}
+
 Exit import_directory(NodeRequest& request) {
   if (!request.yes) {
     complain("the conversion cannot be undone; back up the directory, then add --yes");
@@ -257,11 +271,7 @@ Exit import_directory(NodeRequest& request) {
           cluster::import_encrypted_broker(request.directory, request.options, request.cipher);
       !done)
     return fail(done.error());
-  Report report(false);
-  report.line(fmt::format(
-      "imported; start it with 'varve serve DIR --cluster {0} --peers {0} --cluster-name {1}'",
-      request.options.address, request.options.name));
-  return report.finish({});
+  return announce_first_node("imported", request.options);
 }
 
 Exit recover_directory(const NodeRequest& request) {
@@ -301,14 +311,24 @@ Exit readdress_directory(const NodeRequest& request) {
   return report.finish({});
 }
 
+void add_first_node_arguments(Command& command, NodeRequest& request) {
+  add_key_file(command, request.cipher);
+  command.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
+  command.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
+      .variable("VARVE_CLUSTER_NAME");
+}
+
 void add_offline_node_commands(Command& node, NodeRequest& request) {
+  Command& init =
+      node.add_command("init", "Make an empty directory the first node of a new cluster");
+  init.argument("DIR", request.directory, "The node's directory; created if it is missing");
+  add_first_node_arguments(init, request);
+  init.on_run([&request] { return init_directory(request); });
+
   Command& convert = node.add_command(
       "import", "Convert a stopped single-node broker into the first node of a new cluster");
   convert.argument("DIR", request.directory, "The broker's directory");
-  add_key_file(convert, request.cipher);
-  convert.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
-  convert.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
-      .variable("VARVE_CLUSTER_NAME");
+  add_first_node_arguments(convert, request);
   convert.flag("--yes", request.yes, "Confirm; the directory cannot be converted back");
   convert.on_run([&request] { return import_directory(request); });
 

@@ -114,6 +114,10 @@ class Staging {
           stored && wanted_ == ImportedReplicas::as_saved)
         saved = stream::decode_backup<SavedReplication>(*stored);
       if (!saved) return metadata.undecodable();
+      // A single broker offers no choice of replicas.
+      if (KeyValue growing = growing_entry(topic->id);
+          saved->factors.empty() || metadata.get(growing.key))
+        changes_.push_back(std::move(growing));
       const std::uint32_t added = saved->factors.empty() ? 1 : saved->factors.back();
       saved->factors.resize(topic->partitions.size(), added);
       if (!saved->write_quorum.empty())
@@ -195,15 +199,10 @@ Result<void> stage_and_commit(const fs::path& directory, stream::Context& contex
     return Error(varve::Errc::invalid_argument,
                  directory.string() + " does not belong to a single-node broker");
   }
+  VARVE_TRY(stream::check_broker_directory(*context.volume));
   stream::Table metadata(context, single_node_folder);
   VARVE_TRY(metadata.open(false));  // its lock is the broker's
-  VARVE_TRY(check_options(options));
-  std::string address = fixed_address(options);
-  if (address.empty()) {
-    return Error(varve::Errc::invalid_argument,
-                 "other nodes cannot connect to " + options.listen +
-                     "; give the address that this node will advertise");
-  }
+  VARVE_TRY_ASSIGN(std::string address, permanent_address(options));
   Identity identity{context.options.environment->random() | 1,
                     {},
                     options.name,

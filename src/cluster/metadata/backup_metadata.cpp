@@ -34,6 +34,7 @@ void add_backup_topic(const Metadata& metadata, const TopicRecord& record,
   }
   entries.push_back({stream::topic_key(topic), stream::encode_topic(topic)});
   entries.push_back({SavedReplication::key(topic.id), stream::encode_backup(std::move(saved))});
+  if (metadata.is_growing(topic.id)) entries.push_back(growing_entry(topic.id));
 }
 
 }  // namespace

@@ -99,6 +99,10 @@ KeyValue new_cluster_entry() {
   return {"new-cluster", encode_record(LevelRecord{stream::protocol_level_floor})};
 }
 
+KeyValue growing_entry(const Uuid& topic) {
+  return {std::string(growing_prefix) + stream::to_text(topic), encode_record()};
+}
+
 KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
 KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }
 KeyValue put(const GroupId& group, const Assignment& assignment) {
@@ -155,6 +159,9 @@ std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64
       known = apply_topic(change, delta);
     } else if (change.key.starts_with(stream::value_prefix)) {
       delta.values = true;
+    } else if (change.key.starts_with(growing_prefix)) {
+      growing_.erase(change.key);
+      if (change.value) growing_.insert(change.key);
     } else if (change.key.starts_with(group_prefix) && change.value) {  // deleted with its topic
       GroupId group;
       auto assignment = std::make_shared<Assignment>();
@@ -236,6 +243,10 @@ const Assignment* Metadata::assignment(const GroupId& group) const {
   const auto index = static_cast<std::size_t>(group.partition);
   if (all == nullptr || index >= visible_groups(group.topic, *all)) return nullptr;
   return (*all)[index].get();
+}
+
+bool Metadata::is_growing(const Uuid& topic) const {
+  return !growing_.empty() && growing_.contains(growing_entry(topic).key);
 }
 
 std::vector<const TopicRecord*> Metadata::topics() const {

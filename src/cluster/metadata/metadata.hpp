@@ -50,6 +50,8 @@ class VARVE_EXPORT Metadata {
   const TopicRecord* topic(std::string_view name) const;
   const TopicRecord* topic(const Uuid& id) const;
   const Assignment* assignment(const GroupId& group) const;
+  // Whether the topic took the default number of replicas in a cluster that was too small for it.
+  bool is_growing(const Uuid& topic) const;
 
   std::vector<const TopicRecord*> topics() const;  // ordered by name
   std::size_t partition_count() const;
@@ -72,6 +74,7 @@ class VARVE_EXPORT Metadata {
   // By name: records that wait for some of their assignments.
   std::map<std::string, std::shared_ptr<const TopicRecord>, std::less<>> pending_topics_;
   std::map<Uuid, std::shared_ptr<const Assignments>> assignments_;
+  std::set<std::string> growing_;  // keys
 };
 using MetadataPtr = std::shared_ptr<const Metadata>;
 
@@ -84,6 +87,10 @@ VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
 // In a new cluster whose nodes have not all reported their release. No node can hold it at the floor.
 // The value names that floor, because the key can outlast a raise of the level.
 VARVE_EXPORT KeyValue new_cluster_entry();
+// See Metadata::is_growing(). The entry has an effect from growth_level on.
+inline constexpr std::string_view growing_prefix = "growing/";
+inline constexpr std::uint32_t growth_level = 6;
+VARVE_EXPORT KeyValue growing_entry(const Uuid& topic);
 KeyValue erase(const NodeRecord& node);
 Changes erase(const TopicRecord& topic);  // with its assignments
 

@@ -107,6 +107,8 @@ class VARVE_EXPORT Planner {
   bool retire_founders(Assignment& assignment, const GroupReport& report) const;
   static bool retire_survivor(Assignment& assignment, const GroupReport& report);
   void repair(const GroupId& group, const Assignment& old);
+  bool may_grow(const GroupId& group, const NodeIds& replicas);
+  void end_growth(const Uuid& topic);
   void set_quorums(const GroupId& group, Assignment& assignment);
   void set_founders(Assignment& assignment) const;
   std::size_t internal_factor() const;

@@ -80,8 +80,17 @@ void Planner::move(const GroupId& group, Assignment next, NodeIds target, std::s
   plan_.events.push_back({"partition_moving", name.topic, name.partition, to_text(next.replicas)});
 }
 
+bool Planner::may_grow(const GroupId& group, const NodeIds& replicas) {
+  return std::ssize(replicas) < stream::default_replicas && replicas.size() < placement().size() &&
+         metadata_.level() >= growth_level && metadata_.is_growing(group.topic);
+}
+
+void Planner::end_growth(const Uuid& topic) {
+  if (metadata_.is_growing(topic)) plan_.changes.push_back({growing_entry(topic).key});
+}
+
 void Planner::repair(const GroupId& group, const Assignment& old) {
-  const std::size_t factor = group.is_internal() ? internal_factor() : old.factor;
+  std::size_t factor = group.is_internal() ? internal_factor() : old.factor;
   NodeIds target = old.replicas;
   // A node that is down would only stall the move.
   const auto choose = [&] {
@@ -105,6 +114,12 @@ void Planner::repair(const GroupId& group, const Assignment& old) {
     } else {
       *draining() = *chosen;
     }
+  }
+  while (target.size() == factor && may_grow(group, target)) {
+    const auto chosen = choose();
+    if (!chosen) break;
+    target.push_back(*chosen);
+    ++factor;
   }
   if (target != old.replicas || factor != old.factor)
     return move(group, old, std::move(target), factor);
@@ -146,6 +161,7 @@ Status Planner::add(const command::Reassign& command) {
             fmt::format("the coordinator must have {} replicas", internal_factor())};
   }
   const Assignment& old = *metadata_.assignment(*group);
+  if (target.size() < old.factor) end_growth(group->topic);
   if (target != old.replicas || target.size() != old.factor)
     move(*group, old, target, target.size());
   return {};
@@ -161,6 +177,7 @@ Status Planner::cancel_move(const GroupId& group) {
   Status status = check_nodes(old.previous);
   if (status.ok()) status = check_quorum(group, old.previous_factor);
   if (!status.ok()) return {status.code, "the move cannot be cancelled: " + status.message};
+  if (old.previous_factor < old.factor) end_growth(group.topic);
   move(group, old, old.previous, old.previous_factor);
   return {};
 }
@@ -170,6 +187,7 @@ Status Planner::add(const command::SetReplicas& command) {
   if (topic == nullptr) return stream::unknown_topic(command.topic);
   if (Status status = check_factor(command.factor); !status.ok()) return status;
   if (Status status = check_quorum({topic->id, 0}, command.factor); !status.ok()) return status;
+  end_growth(topic->id);
   for (GroupId group{topic->id, 0}; group.partition < topic->partitions; ++group.partition) {
     const Assignment& old = *metadata_.assignment(group);
     NodeIds target = old.replicas;

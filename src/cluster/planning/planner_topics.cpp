@@ -89,6 +89,9 @@ Status Planner::add(const command::CreateTopic& request) {
   if (!status.ok()) return status;
   plan_.result = static_cast<std::uint32_t>(factor);
 
+  if (request.replicas == -1 && request.assignments.empty() && factor < stream::default_replicas &&
+      metadata_.level() >= growth_level)
+    plan_.changes.push_back(growing_entry(topic.id));
   plan_.changes.push_back(put(topic));
   for (std::int32_t i = 0; i < topic.partitions && limits_.refusal().ok(); ++i) {
     add_group({topic.id, i},
@@ -105,6 +108,7 @@ Status Planner::add(const command::DeleteTopic& command) {
   const TopicRecord* const topic = metadata_.topic(command.name);
   if (topic == nullptr) return stream::unknown_topic(command.name);
   plan_.changes = erase(*topic);
+  end_growth(topic->id);
   // A topic may have objects without the setting: from a default that was not stored with it, or
   // from before a restore.
   if (broker_.tier.store || stream::is_tiered(topic->config)) {

@@ -31,7 +31,7 @@ std::optional<Finding> outage_finding(const ClusterView& view) {
   if (!view.ready)
     return outage("the node has not joined its cluster yet",
                   "start all of --peers for a new cluster, or else a majority of the nodes, and "
-                  "see 'waiting' in its log");
+                  "see 'waiting' in its log; a new cluster of one node needs 'varve node init'");
   const Health own = view.own_condition().health;
   if (own == Health::cut_off)
     return outage("the node is cut off from the majority of its cluster",
@@ -174,6 +174,19 @@ void add_excessive_quorum(const TopicMetadata& topic, const BrokerOptions& broke
   }
 }
 
+// A single broker does not start with such a default.
+void add_excessive_default_quorum(const ClusterView& view, const BrokerOptions& broker,
+                                  Findings& all) {
+  const std::int64_t least = least_write_quorum({}, broker);
+  const auto active = std::ranges::count(view.nodes, NodeState::active, &NodeInfo::state);
+  if (least <= std::max<std::int64_t>(active, 1)) return;
+  all.emplace_back(checks::no_write_quorum,
+                   fmt::format("no topic can be created with the default write quorum of {}, "
+                               "because the number of active nodes is {}",
+                               least, active),
+                   "add nodes, or lower write.quorum and min.insync.replicas in topics.defaults");
+}
+
 void add_findings_of_nodes(const Catalog& catalog, const ClusterView& view, Findings& own,
                            Findings& all) {
   for (const NodeInfo& node : view.nodes) {
@@ -201,6 +214,7 @@ Findings gather_findings(const Catalog& catalog, const ClusterViewPtr& view, Fin
   if (view && !view->ready) return all;
   if (view) {
     add_upgrade_finding(*view, all);
+    add_excessive_default_quorum(*view, catalog.options(), all);
     const ReplicaFaults faults(all);
     for (const TopicPtr& topic : catalog.topics()) add_replication_findings(*topic, faults, all);
     for (const TopicMetadata& log : view->own_logs) add_replication_findings(log, faults, all);

@@ -40,6 +40,12 @@ class ThrottledReplicas {
   std::set<std::string> items_;
 };
 
+// A throttle outlasts its reassignment, also in a backup. It must not hold back the replicas that a
+// partition has lost, or those that its writes wait for.
+bool is_optional_move(const Assignment& move) {
+  return move.moving && move.previous.size() >= std::max(move.previous_factor, move.write_quorum);
+}
+
 }  // namespace
 
 std::uint64_t MoveThrottle::rate(NodeId node, std::string_view setting) const {
@@ -58,7 +64,7 @@ raft::CopyLimits MoveThrottle::limits(const Metadata& metadata, NodeId self,
     const ThrottledReplicas receivers(*topic, defaults, "follower.replication.throttled.replicas");
     for (std::int32_t i = 0; i < topic->partitions; ++i) {
       const Assignment* const move = metadata.assignment({topic->id, i});
-      if (move == nullptr || !move->moving || move->previous.empty()) continue;
+      if (move == nullptr || !is_optional_move(*move)) continue;
       const bool has_sender =
           std::ranges::any_of(move->hosts(), [&](NodeId id) { return senders.has(i, id); });
       for (const NodeId id : move->replicas) {

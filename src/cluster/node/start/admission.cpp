@@ -232,6 +232,14 @@ void Admission::as_newcomer(const Contacts& contacts) {
     if (!one.reply.status.ok())
       return wait(fmt::format("cannot reach {}: {}", one.address, one.reply.status.message));
   if (!may_found) return wait("none of the nodes to join is a member of a cluster yet");
+  // Several empty peers show that a cluster is new. One alone may have lost its disk.
+  if (core_.options.peers.size() == 1) {
+    return wait(fmt::format(
+        "the directory is empty, and no other node has called. If this node has lost its disk, "
+        "start the others; for a new cluster of one node, stop it and run 'varve node init {} {}' "
+        "(cluster::init_cluster)",
+        core_.broker.volume->describe(), core_.address()));
+  }
   found(contacts);
 }
 

@@ -32,7 +32,8 @@ Result<void> check_identity(const NodeCore& core) {
   if (identity.is_member() || !core.options.peers.empty() || !core.options.join.empty()) return {};
   return bad_start(directory +
                    " belongs to no cluster yet; give it the founding nodes (--peers, "
-                   "Options::peers) or a node to join (--join, Options::join)");
+                   "Options::peers) or a node to join (--join, Options::join), or found a cluster "
+                   "of one node (`varve node init`, cluster::init_cluster)");
 }
 
 Result<void> check_own_address(const NodeCore& core) {
