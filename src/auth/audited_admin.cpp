@@ -174,7 +174,7 @@ void AuditedAdmin::delete_group(const std::string& group, Done<stream::Errc> don
     self.note("delete_group", group, "", {code});
     done(code);
   };
-  service_->send(stream::DeleteGroup{group}, std::move(deleted));
+  stream::delete_group(*service_, group, std::move(deleted));
 }
 
 void AuditedAdmin::abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,

@@ -84,11 +84,13 @@ set(sources
     coordinator/commit_marks.cpp
     coordinator/coordinator_shard.cpp
     coordinator/replicated_coordinator.cpp
+    coordinator/slowest_readers.cpp
     format/aborted_list.cpp
     format/batch.cpp
     format/compacted_batch.cpp
     format/crc.cpp
     format/records.cpp
+    format/resent_job.cpp
     format/stored_batch.cpp
     group/any_group.cpp
     group/assignors.cpp
@@ -119,6 +121,7 @@ set(sources
     node/local_catalog.cpp
     node/local_node.cpp
     node/node_findings.cpp
+    node/hold_verdicts.cpp
     node/queue_holds.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
@@ -160,6 +163,7 @@ set(sources
     search/topic_scan.cpp
     share/dead_letter_copier.cpp
     share/group_settings.cpp
+    share/queue_topics.cpp
     share/share_batches.cpp
     share/share_coordinator.cpp
     share/share_format.cpp

@@ -1,6 +1,7 @@
 // What a queue keeps by default, on a single node and in a cluster.
 #pragma once
 
+#include "stream/admin/queue_changes.hpp"
 #include "stream/node/node_service.hpp"
 #include "stream/share_retry_suite.hpp"
 
@@ -8,6 +9,17 @@ namespace varve::stream::suite {
 
 inline const std::string letters_setting = "errors.deadletterqueue.topic.name";
 inline const TopicConfig least_retention{{"segment.bytes", "16384"}, {"retention.bytes", "1"}};
+
+// As the gateways do.
+inline Status apply_queue_change(ServiceCalls& rig, QueueChange change) {
+  Catalog& catalog = rig.service().catalog();
+  change.add_defaults(catalog);
+  change.new_topics = change.missing_topics(catalog);
+  const auto changed = wait_for<QueueChanged>([&](const auto& done) {
+    change_queue(rig.service(), change, std::bind_front(&Catalog::create_topic, &catalog), done);
+  });
+  return changed.status;
+}
 
 // About five fit a segment.
 inline void add_large_jobs(ServiceCalls& rig, const std::string& topic, int count) {
@@ -59,7 +71,7 @@ inline void check_queue_holds(ServiceCalls& rig, const std::function<Broker&()>&
   const TopicReplicas jobs{nodes, "held"};
   const TopicReplicas letters{nodes, "held-dead"};
   rig.create(jobs.topic, 1, least_retention);
-  rig.create(letters.topic, 1, least_retention);
+  rig.create(letters.topic, 1, {{"segment.bytes", "16384"}, {finished_jobs_setting, "true"}});
   {
     auto worker = broker().share_consumer({"held"}, {.group = "held", .records_max = 1}).value();
     REQUIRE(comes_true([&] {
@@ -88,6 +100,9 @@ inline void check_queue_holds(ServiceCalls& rig, const std::function<Broker&()>&
   CHECK(letters.all_list("held"));
   broker().remove_group("held").value();
   CHECK(jobs.all_pass(20));
+  CHECK(letters.starts().second == 0);
+  const AlterConfigRequest limit{letters.topic, {{"retention.bytes", ConfigOp::set, "1"}}};
+  REQUIRE(rig.call<Status>(&Catalog::alter_config, limit).ok());
   CHECK(letters.all_pass(20));
 }
 

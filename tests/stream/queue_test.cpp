@@ -1,4 +1,3 @@
-#include "stream/admin/queue_changes.hpp"
 #include "stream/queue_suite.hpp"
 
 namespace varve::stream::suite {
@@ -6,17 +5,6 @@ namespace {
 
 GroupSettings settings_of(Rig& rig, const std::string& group) {
   return group_settings(rig.service().catalog(), group);
-}
-
-// As the gateways do.
-Status apply_queue_change(Rig& rig, QueueChange change) {
-  Catalog& catalog = rig.service().catalog();
-  change.add_defaults(catalog);
-  change.new_topics = change.missing_topics(catalog);
-  const auto changed = wait_for<QueueChanged>([&](const auto& done) {
-    change_queue(rig.service(), change, std::bind_front(&Catalog::create_topic, &catalog), done);
-  });
-  return changed.status;
 }
 
 TopicReplicas only_replica(Rig& rig, const std::string& topic) {

@@ -68,7 +68,8 @@ class VARVE_EXPORT ShareConsumer {
   // `timeout`.
   //
   // Errors, after which it may be called again: those of commit(); Errc::storage_error names a
-  // damaged partition.
+  // damaged partition; Errc::offset_out_of_range names unfinished records that a trim or a retention
+  // has deleted, and that the group has now passed.
   Result<std::optional<SharedMessage>> next(std::chrono::milliseconds timeout) &;
 
   // Notes what to do with a record that next() has returned. It takes effect with the next commit.

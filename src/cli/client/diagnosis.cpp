@@ -11,6 +11,8 @@
 
 #include "broker_status.hpp"
 #include "damage.hpp"
+#include "findings.hpp"
+#include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
@@ -20,6 +22,27 @@ std::string explain_probe(const Error& error, std::string_view remedy) {
   const bool was_accepted = detail::cause_of(error) == detail::Cause::connection_closed;
   return fmt::format("{}; {}", detail::without_advice(error).context(),
                      was_accepted ? connection_limit_remedy : remedy);
+}
+
+// librdkafka retries a refused batch, and drops the broker's message. A producer's position is the
+// greatest offset.
+std::optional<std::string> refusal_of_producer(const Connection& probe,
+                                               const PartitionOffsets& positions) {
+  if (positions.empty() || positions.begin()->second != INT64_MAX) return std::nullopt;
+  const std::string& topic = positions.begin()->first.topic;
+  Findings all =
+      findings_of_topics(probe, {topic}, false).value_or(TopicFindings::value_type())[topic];
+  // A full node of a cluster is no finding about a topic, and needs a permission on the cluster.
+  if (const auto client = WireClient::connect(probe); client.has_value()) {
+    if (const auto health = (*client)->call(wire::VarveHealthRequest{}, 0))
+      for (const Finding& one : health->findings)
+        if (!one.topic) all.push_back(one);
+  }
+  for (const std::string_view check : {"hold-blocking", "disk-full"}) {
+    const auto found = std::ranges::find(all, check, &Finding::check);
+    if (found != all.end()) return fmt::format("{}; {}", found->problem, found->remedy);
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -61,6 +84,7 @@ std::string diagnose(const Connection& connection, const PartitionOffsets& posit
     const auto& [id, obstacle] = *found.begin();
     return fmt::format("partition {} of topic '{}': {}", id.partition, id.topic, obstacle.text);
   }
+  if (const auto refusal = refusal_of_producer(probe, positions)) return *refusal;
   if (!cluster_outage(connection).empty()) return "the cluster is unavailable";
   for (const auto& broker : metadata->brokers) {
     probe.brokers = {{broker.host, std::to_string(broker.port)}};

@@ -32,7 +32,7 @@ std::string_view remedy_for(rd_kafka_resp_err_t code) {
     case RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID:
       return "; stop the consumers of the group first";
     case RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC:
-      return "; it records which dead letters its queue has resent, so delete the queue first";
+      return "; it is a queue or a part of one, so delete the queue first: 'varve queue delete'";
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:

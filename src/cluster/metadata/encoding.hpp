@@ -50,6 +50,13 @@ class Encoder {
     level_ = outer;
   }
 
+  // As since(), for the only such fields of a message: it gets no section while all are zero or
+  // empty, which must be their defaults.
+  template <class... T>
+  void since_if_set(std::uint8_t level, const T&... values) {
+    if (((values != T{}) || ...)) since(level, values...);
+  }
+
   stream::Buffer take() {
     for (const auto& [level, section] : sections_) (*this)(level, section);
     return std::move(out_);
@@ -105,6 +112,8 @@ class Decoder {
     (get(values), ...);
   }
 
+  void since_if_set(std::uint8_t level, auto&... values) { since(level, values...); }
+
   // See Encoder::since(). They keep their defaults if the sender does not know them.
   template <class... T>
   void since(std::uint8_t level, T&... values) {
@@ -149,6 +158,7 @@ class Decoder {
   static bool is_valid(stream::Isolation value) {
     return value <= stream::Isolation::read_committed;
   }
+  static bool is_valid(stream::Purpose value) { return value <= stream::Purpose::resend; }
   static bool is_valid(stream::GroupState value) { return value <= stream::GroupState::dead; }
   static bool is_valid(stream::ShareVerdict value) { return value <= stream::ShareVerdict::undo; }
   static bool is_valid(stream::RewindOffsets::Loss value) {

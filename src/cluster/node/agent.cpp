@@ -125,7 +125,7 @@ Result<void> Agent::start(raft::CallHandler handler) {
     done(noted);
   });
   if (!opened && !is_damaged) return opened;
-  core_.broker.reserve.keep(*core_.broker.volume);
+  core_.broker.reserve.establish(*core_.broker.volume);
   core_.transport.serve([this, handler = std::move(handler)](
                             const std::string& from, stream::Buffer request, raft::Reply reply) {
     if (!request.empty() && request.front() == relayed_tag)

@@ -1,5 +1,8 @@
 #include "cluster/node/cluster_catalog.hpp"
 
+#include <algorithm>
+
+#include "stream/share/queue_topics.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_rules.hpp"
 
@@ -21,11 +24,27 @@ void ClusterCatalog::resolve_topic(const std::string& name, bool create,
   });
 }
 
+// A node of an earlier release could not open a topic with a setting that it does not know.
+void ClusterCatalog::alter_config(stream::AlterConfigRequest request, Done<Status> done) {
+  if (std::ranges::count(request.changes, stream::finished_jobs_setting,
+                         &stream::ConfigChange::name) != 0) {
+    if (Status status = stream::check_queue_level(*this, stream::finished_jobs_setting);
+        !status.ok())
+      return done(std::move(status));
+  }
+  agent_.alter_config(std::move(request), std::move(done));
+}
+
 void ClusterCatalog::create_topic(stream::CreateTopicRequest request,
                                   Done<stream::TopicResult> done) {
   if (Status status = stream::check_topic_name(request.name); !status.ok())
     return done({std::move(status)});
   apply_declaration(request);
+  if (request.config.contains(stream::finished_jobs_setting)) {
+    if (Status status = stream::check_queue_level(*this, stream::finished_jobs_setting);
+        !status.ok())
+      return done({std::move(status)});
+  }
   const auto use = [this, request, done = std::move(done)](const Response<Outcome>& response) {
     if (!response.status.ok()) return done({response.status});
     if (!request.validate_only) {

@@ -61,9 +61,7 @@ class ClusterCatalog final : public stream::Catalog {
   stream::TopicConfig topic_overrides() const override {
     return context_.deletion.topic_overrides();
   }
-  void alter_config(stream::AlterConfigRequest request, Done<Status> done) override {
-    agent_.alter_config(std::move(request), std::move(done));
-  }
+  void alter_config(stream::AlterConfigRequest request, Done<Status> done) override;
 
   std::uint64_t values_revision() const override { return agent_.values_revision(); }
   void write_values(std::string space, std::vector<KeyValue> changes, Done<Status> done) override;

@@ -187,7 +187,8 @@ Result<void> ClusterNode::open() {
     if (!views().cluster()->ready) partitions.clear();  // a topic may be compacted by now
     return partitions;
   };
-  VARVE_TRY(stream::start_disk_keeper(context_, {evictable, [this] { return holds(); }}));
+  VARVE_TRY(stream::start_disk_keeper(
+      context_, {evictable, [this] { return holds(); }, partition_ports_.review_queues}));
   schedule_maintenance();
   return agent_.start([this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     if (!from.empty() && !request.empty() && request.front() == Peers::tag)
@@ -252,7 +253,6 @@ Status ClusterNode::missing(const TopicPartition& id) const {
 }
 
 void ClusterNode::expire() {
-  context_.reserve.keep(*context_.volume);
   for (const auto& partition : agent_.replicas().partitions()) partition->expire_producers();
 }
 

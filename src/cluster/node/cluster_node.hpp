@@ -38,6 +38,10 @@ class ClusterNode final : public stream::BrokerNode {
                        Done<stream::ShareGroupDescription> done) override {
     peers_.describe_shares(group, std::move(done));
   }
+  void find_readers(const stream::FindReaders& request,
+                    Done<stream::FindReaders::Reply> done) override {
+    peers_.find_readers(request, std::move(done));
+  }
   void count(stream::BrokerCounters& counters) const override;
   stream::Holds holds() override;
 

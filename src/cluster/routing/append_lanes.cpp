@@ -167,12 +167,13 @@ void AppendLanes::on_producer(const stream::InitProducerResult& result) {
 // A leader accepts any sequence from a producer that it does not know, so nothing follows a
 // producer's first batch until that is stored.
 ProduceCall AppendLanes::make_call(Lane& lane) {
-  ProduceCall call{lane.sending.front().topic_id};
+  ProduceCall call{lane.sending.front().topic_id, {}, lane.sending.front().request.purpose};
   std::size_t size = 0;
   for (Pending& batch : lane.sending) {
     size += batch.request.batch.size();
     const bool first = call.batches.empty();
     if (!first && (size > call_batch_bytes_max || batch.topic_id != call.topic_id)) break;
+    if (batch.request.purpose != call.purpose) break;
     if (batch.kind == Pending::Kind::anonymous && lane.producer.id >= 0) stamp(lane, batch);
     const bool alone = batch.kind == Pending::Kind::anonymous;
     if (alone && !first) break;
@@ -202,7 +203,10 @@ void AppendLanes::on_results(const LanePtr& lane, std::vector<stream::ProduceRes
     batch.maybe_stored = batch.maybe_stored || may_have_stored(error);
     const bool repeatable =
         !batch.maybe_stored || is_stamped(batch) || batch.kind == Pending::Kind::idempotent;
-    if (may_succeed_later(error) && repeatable) {
+    // A job that waits here is locked, which would hold up the steps that free space.
+    const bool may_wait =
+        error != Errc::storage_error || batch.request.purpose == stream::Purpose::records;
+    if (may_succeed_later(error) && repeatable && may_wait) {
       if (!blocked) blocked = results[i].status;
     } else if (out_of_order && blocked) {
       continue;

@@ -60,9 +60,13 @@ struct ProduceCall {
   static constexpr RequestTraits traits{.kind = 0, .owner = Owner::leader};
   stream::Uuid topic_id{};
   std::vector<stream::ProduceRequest> batches{};
+  stream::Purpose purpose = stream::Purpose::records;  // of all of them
 
   Reply failed(const Status& why) const { return {batches.size(), stream::ProduceResult{why}}; }
-  void fields(auto& io) { io(topic_id, batches); }
+  void fields(auto& io) {
+    io(topic_id, batches);
+    io.since_if_set(stream::protocol_level_queues, purpose);
+  }
 };
 
 struct FetchCall {

@@ -75,6 +75,12 @@ void Peers::describe_shares(const std::string& group,
                    {internal_retry_time, internal_retry_time});
 }
 
+void Peers::find_readers(const stream::FindReaders& request,
+                         stream::Done<stream::FindReaders::Reply> done) {
+  router_->request(std::nullopt, request, std::move(done),
+                   {internal_retry_time, internal_retry_time});
+}
+
 void Peers::rewind_offsets(const stream::RewindOffsets& request,
                            stream::Done<stream::Status> done) {
   const bool needless =

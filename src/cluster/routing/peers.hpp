@@ -85,6 +85,8 @@ class VARVE_EXPORT Peers {
   void owes_marker(std::int64_t producer_id, const stream::TopicPartition& partition,
                    stream::Done<Result<bool>> done);
   void describe_shares(const std::string& group, stream::Done<stream::ShareGroupDescription> done);
+  void find_readers(const stream::FindReaders& request,
+                    stream::Done<stream::FindReaders::Reply> done);
   void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
   // For Inquiry.

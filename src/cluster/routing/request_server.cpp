@@ -128,6 +128,7 @@ void RequestServer::produce(ProduceCall call, std::int32_t leader_epoch, Done<Re
   for (std::size_t i = 0; i < call.batches.size(); ++i) {
     stream::ProduceRequest& batch = call.batches[i];
     batch.leader_epoch = leader_epoch;
+    batch.purpose = call.purpose;
     if (topic && topic->name == batch.to.topic)
       direct_.produce(std::move(batch), all.slot(i));
     else

@@ -91,6 +91,7 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
     FetchCall call{
         router_.next_fetch_id(),
         {{}, request_.isolation, wait, request_.bytes_min, static_cast<std::int32_t>(share)}};
+    call.request.queue = request_.queue;
     for (const std::size_t i : indexes) {
       call.request.partitions.push_back(request_.partitions[i]);
       in_leg_[i] = true;

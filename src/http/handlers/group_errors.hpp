@@ -22,7 +22,7 @@ inline void require_group_ok(stream::Errc code, const std::string& group) {
                   fmt::format("the group {} has members; stop them first", in_quotes(group)));
   if (code == stream::Errc::group_subscribed_to_topic)
     throw Failure(409, "group_in_use",
-                  fmt::format("the group {} records which dead letters its queue has resent; "
+                  fmt::format("the group {} is a queue, or records which dead letters were resent; "
                               "delete the queue first",
                               in_quotes(group)));
   require_ok({code, code == stream::Errc::policy_violation ? stream::group_limit_advice : ""});

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kafka/handlers/support.hpp"
+#include "stream/admin/queue_status.hpp"
 #include "stream/share/acquired_records.hpp"
 
 namespace varve::inline v0::kafka {
@@ -97,8 +98,8 @@ void report_to_queue(Call& call, const stream::ShareHeartbeat& heartbeat,
   const auto reported = [&call, service, name = heartbeat.group, described,
                          next](stream::ShareHeartbeatResult result) {
     if (result.status.code != Code::unknown_member_id) return next(std::move(result));
-    service->send(stream::DescribeShareGroup{name},
-                  call.then<stream::ShareGroupDescription>(described));
+    stream::describe_queue_group(*service, name,
+                                 call.then<stream::ShareGroupDescription>(described));
   };
   service->send(heartbeat, call.then<stream::ShareHeartbeatResult>(reported));
 }

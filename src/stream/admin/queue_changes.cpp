@@ -77,12 +77,17 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
 
   void on_group(const GroupDescription& group) {
     if (group.error != Errc::none) return finish({group.error});
-    if (group.protocol_type != "share" && group.state != GroupState::dead)
+    const bool is_taken = group.protocol_type != "share" && group.state != GroupState::dead;
+    // A consumer group can take the name of a queue that has no progress.
+    if (is_taken && change_.kind == QueueChange::Kind::remove &&
+        is_queue(service_.catalog(), change_.name))
+      return on_deleted(Errc::none);
+    if (is_taken)
       return finish({Errc::invalid_group_id,
                      fmt::format("'{}' is a consumer group, not a queue; use another name, or "
                                  "delete that group",
                                  change_.name)});
-    service_.send(DescribeShareGroup{change_.name}, next(&QueueChanger::on_shares));
+    describe_queue_group(service_, change_.name, next(&QueueChanger::on_shares));
   }
 
   void on_shares(const ShareGroupDescription& group) {
@@ -90,9 +95,7 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     if (!exists && group.status.code != Errc::group_id_not_found) return finish(group.status);
     if (change_.kind == QueueChange::Kind::remove) {
       if (exists) return service_.send(DeleteGroup{change_.name}, next(&QueueChanger::on_deleted));
-      const Catalog& catalog = service_.catalog();
-      if (has_share_settings(catalog, change_.name) || is_queue(catalog, change_.name))
-        return on_deleted(Errc::none);
+      if (has_share_settings(service_.catalog(), change_.name)) return on_deleted(Errc::none);
     }
     if (!exists && !creates()) return finish(unknown_queue(change_.name));
     const auto has_started = [](const ShareProgress& one) { return one.start >= 0; };
@@ -157,7 +160,8 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
       return finish(trial.status);
     const std::vector<std::string>& names = change_.new_topics;
     const Gather<TopicResult> all(names.size(), next(&QueueChanger::on_created));
-    for (std::size_t i = 0; i < names.size(); ++i) create_topic_({names[i]}, all.slot(i));
+    for (std::size_t i = 0; i < names.size(); ++i)
+      create_topic_(queue_topic_request(service_.catalog(), names[i]), all.slot(i));
   }
 
   void on_created(const std::vector<TopicResult>& results) {
@@ -313,6 +317,21 @@ void change_queue(Service& service, QueueChange change, TopicCreator create_topi
   std::make_shared<QueueChanger>(service, std::move(change), std::move(create_topic),
                                  std::move(done))
       ->begin();
+}
+
+void delete_group(Service& service, const std::string& name, Done<Errc> done) {
+  service.send(
+      DescribeShareGroup{name}, [&service, name, done = std::move(done)](const auto& shares) {
+        if (shares.status.code == Errc::group_id_not_found)
+          return service.send(DeleteGroup{name}, done);
+        if (!shares.status.ok()) return done(shares.status.code);
+        // The queue may have just been created through another node.
+        await_group_settings(service.catalog(), [&service, name, done](const Status& synced) {
+          if (!synced.ok()) return done(Errc::coordinator_not_available);
+          if (is_queue(service.catalog(), name)) return done(Errc::group_subscribed_to_topic);
+          service.send(DeleteGroup{name}, done);
+        });
+      });
 }
 
 }  // namespace varve::inline v0::stream

@@ -43,4 +43,8 @@ using TopicCreator = std::function<void(CreateTopicRequest, Done<TopicResult>)>;
 VARVE_EXPORT void change_queue(Service& service, QueueChange change, TopicCreator create_topic,
                                Done<QueueChanged> done);
 
+// As DeleteGroup, for every gateway. Errc::group_subscribed_to_topic: it belongs to a queue, whose
+// jobs would all run again, and be held until then.
+VARVE_EXPORT void delete_group(Service& service, const std::string& name, Done<Errc> done);
+
 }  // namespace varve::inline v0::stream

@@ -9,8 +9,10 @@
 #include <fmt/format.h>
 
 #include "stream/base/executor.hpp"
+#include "stream/format/resent_job.hpp"
 #include "stream/share/acquired_records.hpp"
 #include "stream/share/dead_letter_headers.hpp"
+#include "stream/share/queue_topics.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
@@ -35,8 +37,8 @@ struct DeadJob {
   std::vector<Header> headers;
 };
 
-// For one step it is a member of the resend group, and takes letters from one partition. Its own
-// steps run one at a time.
+// For one step it is a member of the resend group, and takes letters from one partition. The first
+// step begins with the letters that were not copied. Its own steps run one at a time.
 class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResender> {
  public:
   DeadLetterResender(Service& service, ResendStep step, Done<ResendResult> done)
@@ -55,6 +57,8 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
   void begin() {
     const std::string& name = step_.queue.dead_letter_topic;
     if (name.empty()) return finish({Errc::invalid_request, "the queue has no dead-letter topic"});
+    if (const Status status = check_queue_level(service_.catalog(), "a resend"); !status.ok())
+      return finish(status);
     if (!group_settings(service_.catalog(), step_.queue.name).copies_dead_letters)
       return finish({Errc::invalid_request,
                      "the queue's dead letters do not contain their jobs, because "
@@ -64,7 +68,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
       return finish({Errc::unknown_topic_or_partition,
                      fmt::format("the dead-letter topic '{}' does not exist", name)});
     from_.topic = topic->id;
-    measure(&DeadLetterResender::choose_partition);
+    measure(&DeadLetterResender::on_measured);
   }
 
  private:
@@ -102,12 +106,43 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
     return {};
   }
 
-  void choose_partition(const QueueDescription& letters) {
+  // The ends come first, so that a job that fails again at once is left for the next resend.
+  void on_measured(const QueueDescription& letters) {
     if (const Status status = count_remaining(letters); !status.ok()) return finish(status);
-    for (const QueuePartition& one : letters.partitions) {
+    copied_ = letters.partitions;
+    for (const QueuePartition& one : step_.queue.partitions) {
+      const TopicPtr topic = service_.catalog().topic(one.id.topic);
+      if (step_.ends.empty() && topic && one.jobs && one.jobs->dead > 0 &&
+          std::ranges::count(targets_, one.id.topic) != 0)
+        uncopied_.push_back({topic->id, one.id.partition});
+    }
+    std::ranges::sort(uncopied_);
+    uncopied_.empty() ? choose_partition() : claim({});
+  }
+
+  // Letters that were not copied become jobs again where they are, which needs no disk space.
+  void claim(DeadLetterClaim last) {
+    const std::int32_t resent = last.resent;
+    if (result_.resent + resent >= step_.letters_max) uncopied_.clear();
+    service_.send(
+        ClaimDeadLetters{{step_.queue.name, member_.member, claimant_}, uncopied_, std::move(last)},
+        std::bind_front(&DeadLetterResender::on_claimed, shared_from_this(), resent));
+  }
+
+  void on_claimed(std::int32_t resent, DeadLetterClaim claimed) {
+    if (!claimed.status.ok()) return finish(claimed.status);
+    result_.resent += resent;
+    if (claimed.letters.empty()) return choose_partition();
+    claimed.resent = static_cast<std::int32_t>(
+        std::min<std::int64_t>(std::ssize(claimed.letters), step_.letters_max - result_.resent));
+    claim(std::move(claimed));
+  }
+
+  void choose_partition() {
+    for (const QueuePartition& one : copied_) {
       const std::int64_t available = remaining_in(one) - one.jobs.value_or(ShareJobs()).running;
-      wanted_ = static_cast<std::int32_t>(
-          std::min<std::int64_t>({available, step_.letters_max, ResendStep::letters_limit}));
+      wanted_ = static_cast<std::int32_t>(std::min<std::int64_t>(
+          {available, step_.letters_max - result_.resent, ResendStep::letters_limit}));
       if (wanted_ <= 0) continue;
       from_.partition = one.id.partition;
       return service_.send(member_, next(&DeadLetterResender::on_joined));
@@ -163,7 +198,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
         continue;
       }
       const Record copy{record.key, record.value, job.headers};
-      auto batch = encode_batch({&copy, 1}, service_.options().environment->now());
+      auto batch = encode_resent_job(step_.queue.name, copy, service_.options().environment->now());
       if (!batch) {
         refuse(offset, to_status(batch.error()));
         continue;
@@ -171,6 +206,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
       size += batch->size();
       const auto partition = static_cast<std::int32_t>(job.partition % topic->partitions.size());
       jobs.push_back(make_produce_request({topic->name, partition}, *std::move(batch), Ack::disk));
+      jobs.back().purpose = Purpose::resend;
       sent_.push_back(offset);
     }
     return {};
@@ -238,6 +274,9 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
   ShareHeartbeat member_;
   const Done<ResendResult> done_;
   ResendResult result_;
+  const std::uint64_t claimant_ = service_.options().environment->random();
+  std::vector<ShareId> uncopied_;  // the partitions that have such letters
+  std::vector<QueuePartition> copied_;
   ShareId from_;
   std::int32_t wanted_ = 0;
   std::shared_ptr<ShareSession> session_;

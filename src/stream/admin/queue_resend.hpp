@@ -1,4 +1,5 @@
-// Sends a queue's dead letters back to the topics that they came from, as new jobs.
+// Sends a queue's dead letters back to the topics that they came from, as new jobs that only this
+// queue gets.
 #pragma once
 
 #include <cstdint>

@@ -59,25 +59,26 @@ void add_dead_letter_count(Service& service, QueueDescription queue, Done<QueueD
 }
 
 void describe_one_queue(Service& service, const std::string& name, Done<QueueDescription> done) {
-  service.send(DescribeShareGroup{name}, [&service, name,
-                                          done = std::move(done)](ShareGroupDescription group) {
-    if (group.status.code == Errc::group_id_not_found) return done({name, unknown_queue(name)});
-    if (!group.status.ok()) return done({name, std::move(group.status)});
-    const GroupSettings settings = group_settings(service.catalog(), name);
-    QueueDescription queue{.name = name,
-                           .workers = static_cast<std::int32_t>(group.members.size()),
-                           .dead_letter_topic = settings.dead_letter_topic,
-                           .settings = describe_share_config(service.catalog(), name)};
-    std::set<std::string> topics = stored_queue_topics(service.catalog(), name);
-    queue.own_topics.assign(topics.begin(), topics.end());
-    for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
-    measure_queue_topics(
-        service, topics, std::move(group.progress), settings.start == ListOffset::latest,
-        [&service, queue = std::move(queue), done](std::vector<QueuePartition> measured) mutable {
-          queue.partitions = std::move(measured);
-          add_dead_letter_count(service, std::move(queue), done);
-        });
-  });
+  describe_queue_group(
+      service, name, [&service, name, done = std::move(done)](ShareGroupDescription group) {
+        if (group.status.code == Errc::group_id_not_found) return done({name, unknown_queue(name)});
+        if (!group.status.ok()) return done({name, std::move(group.status)});
+        const GroupSettings settings = group_settings(service.catalog(), name);
+        QueueDescription queue{.name = name,
+                               .workers = static_cast<std::int32_t>(group.members.size()),
+                               .dead_letter_topic = settings.dead_letter_topic,
+                               .settings = describe_share_config(service.catalog(), name)};
+        std::set<std::string> topics = stored_queue_topics(service.catalog(), name);
+        queue.own_topics.assign(topics.begin(), topics.end());
+        for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
+        measure_queue_topics(service, topics, std::move(group.progress),
+                             settings.start == ListOffset::latest,
+                             [&service, queue = std::move(queue),
+                              done](std::vector<QueuePartition> measured) mutable {
+                               queue.partitions = std::move(measured);
+                               add_dead_letter_count(service, std::move(queue), done);
+                             });
+      });
 }
 
 void add_queue_names(Service& service, const ListGroupPage& page, Listing<std::string> names,
@@ -88,7 +89,11 @@ void add_queue_names(Service& service, const ListGroupPage& page, Listing<std::s
     for (const GroupDescription& one : groups.items)
       if (one.protocol_type == "share" && !one.group.starts_with(resend_group_prefix))
         names.items.push_back(one.group);
-    if (groups.items.size() < ListGroupPage::size) return done(std::move(names));
+    if (groups.items.size() < ListGroupPage::size) {
+      std::ranges::sort(names.items);
+      names.items.erase(std::unique(names.items.begin(), names.items.end()), names.items.end());
+      return done(std::move(names));
+    }
     add_queue_names(service, ListGroupPage::after(groups.items.back().group), std::move(names),
                     std::move(done));
   });
@@ -123,6 +128,20 @@ Status unknown_queue(const std::string& name) {
   return {Errc::group_id_not_found, fmt::format("there is no queue '{}'", name)};
 }
 
+void describe_queue_group(Service& service, const std::string& name,
+                          Done<ShareGroupDescription> done) {
+  Catalog& catalog = service.catalog();
+  service.send(DescribeShareGroup{name}, [&catalog, name,
+                                          done = std::move(done)](ShareGroupDescription group) {
+    if (group.status.code != Errc::group_id_not_found || !is_queue(catalog, name))
+      return done(std::move(group));
+    // It may have just been deleted through another node.
+    await_group_settings(catalog, [&catalog, name, done, group](const Status& synced) {
+      done(!synced.ok() || is_queue(catalog, name) ? ShareGroupDescription{synced} : group);
+    });
+  });
+}
+
 void describe_queues(Service& service, const std::vector<std::string>& names,
                      Done<std::vector<QueueDescription>> done) {
   const Gather<QueueDescription> all(names.size(), std::move(done));
@@ -130,7 +149,10 @@ void describe_queues(Service& service, const std::vector<std::string>& names,
 }
 
 void list_queues(Service& service, const std::string& from, Done<Listing<std::string>> done) {
-  add_queue_names(service, {from}, {}, std::move(done));
+  Listing<std::string> names;
+  for (const auto& [name, topics] : all_queue_topics(service.catalog()))
+    if (name >= from) names.items.push_back(name);
+  add_queue_names(service, {from}, std::move(names), std::move(done));
 }
 
 void describe_dead_letters(Service& service, const std::string& queue, const std::string& topic,

@@ -53,6 +53,11 @@ struct VARVE_EXPORT QueueDescription {
 
 Status unknown_queue(const std::string& name);
 
+// As DescribeShareGroup, but a queue also exists while the coordinator has no progress for it. So
+// none can hold records without being seen.
+VARVE_EXPORT void describe_queue_group(Service& service, const std::string& name,
+                                       Done<ShareGroupDescription> done);
+
 // One result for each name, in their order.
 VARVE_EXPORT void describe_queues(Service& service, const std::vector<std::string>& names,
                                   Done<std::vector<QueueDescription>> done);

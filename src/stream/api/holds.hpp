@@ -25,6 +25,7 @@ enum class HoldKind : std::uint8_t {
   quarantined_copy,
   backup_copy,  // a backup's temporary files, without the hard links among them
   queue,
+  group,  // in a topic that deletes finished jobs
 };
 
 struct HoldRule {
@@ -33,7 +34,7 @@ struct HoldRule {
   std::string_view remedy;
 };
 
-inline constexpr std::array<HoldRule, 10> hold_rules{{
+inline constexpr std::array<HoldRule, 11> hold_rules{{
     {"retention", "the topic's retention", "lower its retention, or run 'varve topic trim'"},
     {"archived", "local retention, or low space", "lower the topic's local retention"},
     {"pending-upload", "the topic's retention", "repair the object store; see 'varve health'"},
@@ -46,6 +47,8 @@ inline constexpr std::array<HoldRule, 10> hold_rules{{
     {"backup-copy", "its download, or the backup's end", "wait for the backup, or stop it"},
     {"queue", "until its jobs are finished",
      "run the queue's workers, resend or trim its dead letters, or run 'varve queue delete'"},
+    {"group", "until it has read the records",
+     "run the group's consumers, or run 'varve group delete'"},
 }};
 
 constexpr const HoldRule& rule_of(HoldKind kind) {

@@ -28,6 +28,17 @@ struct SentBatch : Bytes {
   std::shared_ptr<std::byte[]> writable{};
 };
 
+// Why a batch is appended. All but the first move a job that a topic has accepted once, so they
+// are exempt from the limits of a batch's size. Each may use more of a full disk's reserve than the
+// one before, so that none can take the space of the step that would free it. The number is on the
+// wire.
+enum class Purpose : std::uint8_t {
+  records,
+  dead_letter,
+  first_dead_letter,  // no earlier job of its partition is unfinished
+  resend,             // see resent_job.hpp
+};
+
 struct ProduceRequest {
   TopicPartition to{};
   SentBatch batch{};                    // exactly one RecordBatch of magic 2
@@ -39,6 +50,7 @@ struct ProduceRequest {
   // Set for a batch that adds the partition to its transaction; see JoinTransaction. Only for
   // Service::direct().
   std::string transactional_id{};
+  Purpose purpose = Purpose::records;  // between nodes, ProduceCall has it
 
   void fields(auto& io) { io(to, static_cast<Bytes&>(batch), ack, allow_zstd); }
 };
@@ -117,8 +129,13 @@ struct FetchRequest {
   bool may_borrow = false;  // allows FetchedPartition::borrowed; it is not sent between nodes
   // From DirectService::open_replica_selector(), for one fetch at a time. Null: only leaders serve.
   std::shared_ptr<ReplicaSelector> selector{};
+  // The queue whose resent jobs it returns. Those of other queues are gaps. Not with `may_borrow`.
+  std::string queue{};
 
-  void fields(auto& io) { io(partitions, isolation, wait, bytes_min, bytes_max); }
+  void fields(auto& io) {
+    io(partitions, isolation, wait, bytes_min, bytes_max);
+    io.since_if_set(protocol_level_queues, queue);
+  }
 };
 
 struct AbortedTransaction {

@@ -16,6 +16,10 @@
 
 namespace varve::inline v0::stream {
 
+// The protocol level of resent jobs that only their queue gets, and of topics that delete finished
+// jobs.
+inline constexpr std::uint8_t protocol_level_queues = 6;
+
 enum class Owner : std::uint8_t {
   coordinator,
   leader,  // of the partition in the request's member `of`

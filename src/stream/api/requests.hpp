@@ -40,7 +40,7 @@ struct CoordinatorRequest
               AcquireShares, AcknowledgeShares, AcknowledgeSharesV2, ClaimDeadLetters,
               AlterShareOffsets, DeleteShareOffsets, JoinTransaction, EndTransactionEpoch,
               FenceTransaction, CoordinatorBackup, ListGroupPage, FetchOffsetsTopic,
-              SeekOffsetsTopic, DescribeShareGroupV2> {
+              SeekOffsetsTopic, DescribeShareGroupV2, FindReaders> {
   using OneOf::OneOf;
 };
 

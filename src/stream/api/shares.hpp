@@ -305,8 +305,14 @@ struct DeadLetterClaim {
   Status status{};
   SharePosition next{};               // the letters' partition, and where the search continues
   std::vector<DeadLetter> letters{};  // ascending
+  // Both count from the first letter.
+  std::int32_t leading = 0;  // those that only other letters of the claim precede as unfinished
+  std::int32_t resent = 0;   // an outcome: those that become new jobs where they are
 
-  void fields(auto& io) { io(status, next, letters); }
+  void fields(auto& io) {
+    io(status, next, letters);
+    io.since_if_set(protocol_level_queues, leading, resent);
+  }
 };
 
 // Stores the outcome of `last`, and claims the next dead letters of one partition. Other sessions
@@ -326,6 +332,27 @@ struct ClaimDeadLetters {
     return Subject{{}, "dead-letters/" + std::to_string(session.id)};
   }
   void fields(auto& io) { io(session, partitions, last); }
+};
+
+struct SlowestReader {
+  TopicPartition partition{};
+  std::string group{};
+  std::int64_t offset = 0;  // the first that it has not finished
+
+  void fields(auto& io) { io(partition, group, offset); }
+};
+
+// For each partition that groups of any type read, the one that is furthest behind. A group reads
+// all partitions of a topic in which it has an offset, or to which a member subscribes. List whole
+// topics. It needs protocol_level_queues.
+struct FindReaders {
+  using Reply = Listing<SlowestReader>;
+  static constexpr RequestTraits traits{
+      .kind = 130, .patience = Patience::report, .needs_barrier = true, .may_repeat = true};
+  std::vector<TopicPartition> partitions{};
+
+  static Reply failed(const Status& why) { return {why.code}; }
+  void fields(auto& io) { io(partitions); }
 };
 
 // Restarts partitions of a group without members, which is created if it is missing.

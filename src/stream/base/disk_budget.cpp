@@ -56,6 +56,15 @@ bool DiskBudget::admits(std::int64_t size) const {
   return !full_ && left > 0 && size <= left + reserve_ / 4;
 }
 
+// The batches that others wait for may have any size, but then go one at a time.
+bool DiskBudget::admits_to_reserve(std::int64_t size, Purpose purpose, std::int64_t ahead) const {
+  const std::int64_t left = available() - promised_ - ahead;
+  if (!fits_volume(ahead + size)) return false;
+  if (purpose == Purpose::resend) return left > -reserve_ / 4 * 3;
+  if (purpose == Purpose::first_dead_letter) return left > -reserve_ / 2;
+  return size <= left + reserve_ / 8 * 3;
+}
+
 std::string DiskBudget::shortage() const {
   std::string remedy = "; lower a topic's retention, delete records or topics, or ";
   if (const HoldRule* const rule = holder_)

@@ -2,6 +2,7 @@
 // docs/internals/partitions.md.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -11,6 +12,7 @@
 
 #include "stream/api/health.hpp"
 #include "stream/api/holds.hpp"
+#include "stream/api/partitions.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -48,7 +50,16 @@ class VARVE_EXPORT DiskBudget {
   DiskSpace space() const;
   // No file can be created, whatever the space.
   bool lacks_inodes() const { return lacks_inodes_; }
+  std::int64_t reserve() const { return reserve_; }
+  // The last part of available(): eviction keeps it free, and holds must not take it.
+  std::int64_t headroom() const { return std::min(capacity_ / 10, std::int64_t{4} << 30); }
+  bool is_low() const { return available() < headroom(); }
+  // Below this, the holds are asked to give way.
+  bool is_tight() const { return available() < headroom() * 5 / 4; }
+
   bool admits(std::int64_t size) const;
+  // The same for a batch that finishes a job, behind `ahead` bytes that are not promised yet.
+  bool admits_to_reserve(std::int64_t size, Purpose purpose, std::int64_t ahead) const;
   // Why admits() has failed, and the remedy.
   std::string shortage() const;
   // The kind of hold that shortage() names, or null. Producers may not see owners and other topics.
@@ -58,6 +69,10 @@ class VARVE_EXPORT DiskBudget {
 
   // Whether a partition's log may grow: it leaves half of the reserve to the tables.
   bool allows_growth(std::int64_t size) const { return size <= available() + reserve_ / 2; }
+  // The same for the log of a queue's topic, which must fit all that admits_to_reserve().
+  bool allows_growth_of_queue(std::int64_t size) const {
+    return available() > -reserve_ / 8 * 7 && fits_volume(size);
+  }
   std::int64_t free_on_volume() const { return volume_end_ - charged_; }
   // As available(), for files that DiskLimits::bytes_max does not count.
   std::int64_t available_on_volume() const { return free_on_volume() - reserve_ - promised_; }
@@ -73,6 +88,8 @@ class VARVE_EXPORT DiskBudget {
   bool is_node_full(const std::string& address) const;
 
  private:
+  bool fits_volume(std::int64_t size) const { return size + (1 << 20) <= free_on_volume(); }
+
   std::atomic<std::int64_t> charged_{0};
   // The values of charged_ at which the volume is full, the limit is reached, and a measurement is due.
   std::atomic<std::int64_t> volume_end_{unlimited};

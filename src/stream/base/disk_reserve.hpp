@@ -2,6 +2,7 @@
 // transactions can still be ended, offsets committed and topics deleted.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <mutex>
 
@@ -10,13 +11,20 @@
 
 namespace varve::inline v0::stream {
 
-// Any thread. All members block.
+// A node establishes it, and a table that lacks space releases it. All else is up to the node's
+// DiskKeeper. Any thread. All members block.
 class DiskReserve {
  public:
-  // Sets the space aside, unless the disk is full. Returns whether it is set aside.
-  bool keep(Volume& volume) {
+  // For a directory that has got something to protect.
+  void establish(Volume& volume) {
+    is_needed_ = true;
+    renew(volume);
+  }
+
+  // Sets the space aside, unless the disk is full. Returns false if it is needed and missing.
+  bool renew(Volume& volume) {
     const std::lock_guard lock(mutex_);
-    if (kept_) return true;
+    if (kept_ || !is_needed_) return true;
     const auto space = volume.disk_space();
     const bool is_known = space && space->capacity != 0;
     const std::uint64_t size_bytes =
@@ -58,6 +66,7 @@ class DiskReserve {
 
   std::mutex mutex_;
   bool kept_ = false;
+  std::atomic<bool> is_needed_{false};
 };
 
 }  // namespace varve::inline v0::stream

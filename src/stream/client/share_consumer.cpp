@@ -22,7 +22,7 @@ Result<void> store_queue_defaults(Catalog& catalog, const std::string& queue) {
   for (const ConfigChange& one : missing_queue_settings(catalog, queue)) {
     if (one.name != dead_letter_setting) continue;
     const Status status = wait_for<TopicResult>([&](const auto& done) {
-                            catalog.create_topic({one.value}, done);
+                            catalog.create_topic(queue_topic_request(catalog, one.value), done);
                           }).status;
     if (status.ok() || status.code == Errc::topic_already_exists) continue;
     return Error(status.code, fmt::format("cannot create the dead-letter topic '{}': {}", one.value,
@@ -220,7 +220,19 @@ struct ShareConsumer::Impl {
     lock_duration_ = session_->settings().lock_duration;
     stale_at_ = Clock::now() + lock_duration_ / 10;
     for (ShareFetched& one : result.items) accept(std::move(one));
-    return {};
+    return check_deleted();
+  }
+
+  Result<void> check_deleted() {
+    std::string ranges;
+    for (const auto& [partition, begin, end] : session_->take_deleted())
+      ranges += fmt::format("{}[{}, {}) of {}-{}", ranges.empty() ? "" : ", ", begin, end,
+                            partition.topic, partition.partition);
+    if (ranges.empty()) return {};
+    return failure({Errc::offset_out_of_range,
+                    fmt::format("the offsets {} were deleted before the group had finished them; "
+                                "call next() again to continue after them",
+                                ranges)});
   }
 
   void accept(ShareFetched fetched) {
@@ -291,9 +303,15 @@ Result<ShareConsumer> Broker::share_consumer(std::vector<std::string> topics,
     return Error(Errc::invalid_group_id, "set ShareConsumerOptions::group to 1 to 4096 bytes");
   if (options.records_max == 0)
     return Error(Errc::invalid_request, "ShareConsumerOptions::records_max must be at least 1");
+  Catalog& catalog = service_->catalog();
   for (const std::string& name : topics) {
+    // After a failure, resolve_topic() finds the topic or tells why not.
+    if (!catalog.topic(name) && catalog.options().auto_create_topics && !catalog.is_declaring())
+      wait_for<TopicResult>([&](const auto& done) {
+        catalog.create_topic(queue_topic_request(catalog, name), done);
+      });
     const auto resolved = wait_for<TopicResult>(
-        [&](auto done) { service_->catalog().resolve_topic(name, true, std::move(done)); });
+        [&](auto done) { catalog.resolve_topic(name, true, std::move(done)); });
     VARVE_TRY(resolved.status.result());
   }
   VARVE_TRY(prepare_queue(*service_, options.group, topics));

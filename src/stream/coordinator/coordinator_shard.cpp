@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/coordinator/slowest_readers.hpp"
 #include "stream/share/resend_group.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -152,6 +153,10 @@ void CoordinatorShard::serve(Sent<RewindOffsets>& sent) {
   });
   groups_.handle(sent.request, both.slot(0));
   shares_.rewind(sent.request, [slot = both.slot(1)](const Status& status) { slot(status.code); });
+}
+
+void CoordinatorShard::serve(Sent<FindReaders>& sent) {
+  find_slowest_readers(*this, sent.request, std::move(sent.done));
 }
 
 void CoordinatorShard::serve(Sent<CoordinatorBackup>& sent) {

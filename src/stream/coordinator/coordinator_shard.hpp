@@ -63,6 +63,7 @@ class CoordinatorShard {
   void serve(Sent<DeleteGroup>& sent);
   void serve(Sent<FetchOffsets>& sent);
   void serve(Sent<RewindOffsets>& sent);
+  void serve(Sent<FindReaders>& sent);
   Listing<GroupDescription> list(const ListGroupPage& request) const;
   void evict_groups();
 

@@ -27,6 +27,7 @@ struct BatchHeader {
   static constexpr int transactional_bit = 0x10;
   static constexpr int control_bit = 0x20;
   static constexpr int delete_horizon_bit = 0x40;  // the base timestamp is when tombstones expire
+  static constexpr int resent_bit = 0x4000;        // varve's own; see resent_job.hpp
 
   std::int64_t base_offset = 0;
   std::size_t size = bytes;  // of the whole batch
@@ -43,6 +44,7 @@ struct BatchHeader {
   bool log_append_time() const noexcept { return (attributes & log_append_time_bit) != 0; }
   bool transactional() const noexcept { return (attributes & transactional_bit) != 0; }
   bool control() const noexcept { return (attributes & control_bit) != 0; }
+  bool resent() const noexcept { return (attributes & resent_bit) != 0; }
   bool has_delete_horizon() const noexcept { return (attributes & delete_horizon_bit) != 0; }
   bool compacted() const noexcept { return count <= last_offset_delta || has_delete_horizon(); }
   std::int64_t end_offset() const noexcept {

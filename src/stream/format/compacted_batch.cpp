@@ -44,7 +44,8 @@ Result<Buffer> compact_stored_batch(Bytes stored, const KeptRecords& kept,
   header.base_offset = old->base_offset;
   header.leader_epoch = old->leader_epoch;
   header.last_offset_delta = old->last_offset_delta;
-  header.attributes |= old->attributes & BatchHeader::log_append_time_bit;
+  header.attributes |=
+      old->attributes & (BatchHeader::log_append_time_bit | BatchHeader::resent_bit);
   const Bytes records = Bytes(plain).subspan(BatchHeader::bytes);
   Compression compression = levels.compression(old->codec());
   VARVE_TRY_ASSIGN(Buffer rewritten, assemble_batch(header, records, compression));

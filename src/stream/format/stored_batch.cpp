@@ -267,6 +267,7 @@ Result<StoredBatch> accept_batch(const SentBatch& batch, const BatchRules& rules
                    batch_records(batch, sent, rules.uncompressed_bytes_max, scratch));
   BatchHeader header = sent;
   header.attributes &= BatchHeader::codec_mask | BatchHeader::transactional_bit;
+  if (rules.is_resent) header.attributes |= BatchHeader::resent_bit;
   if (rules.log_append_time) {
     header.attributes |= BatchHeader::log_append_time_bit;
     header.max_timestamp = now_ms;

@@ -32,6 +32,7 @@ struct BatchRules {
   std::int64_t after_ms_max = std::numeric_limits<std::int64_t>::max();
   CompressionLevels levels{};
   std::size_t record_bytes_max = records_bytes_limit;  // in a compressed batch
+  bool is_resent = false;                              // sets BatchHeader::resent_bit
 };
 
 // Copies share the bytes.

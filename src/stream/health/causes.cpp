@@ -33,6 +33,7 @@ constexpr CauseRule cause_rules[] = {
     {" offline stalled incomplete ", Nearness::topic,
      " leaderless no-write-quorum replica-failed damaged offline "},
     {" offline stalled incomplete ", Nearness::anywhere, " unavailable "},
+    {" offline ", Nearness::topic, " hold-blocking "},
     {" stalled ", Nearness::node, " disk-slow "},
     {" unavailable ", Nearness::anywhere, " cut-off no-majority down disk-failed disk-hung "},
     {" limit-reached ", Nearness::node, " limit-reached "}};

@@ -45,8 +45,9 @@ class VARVE_EXPORT BrokerNode {
   virtual Status missing(const TopicPartition& id) const = 0;
   // Gives a client's request to this node's coordinator.
   virtual void coordinate(CoordinatorRequest sent) = 0;
-  // Asks the coordinator, wherever it is.
+  // These two ask the coordinator, wherever it is.
   virtual void describe_shares(const std::string& group, Done<ShareGroupDescription> done) = 0;
+  virtual void find_readers(const FindReaders& request, Done<FindReaders::Reply> done) = 0;
   // Sets the numbers of topics, partitions, groups and open transactions.
   virtual void count(BrokerCounters& counters) const = 0;
   // All that keeps data on this node's disk. Unlike the other members, it waits for the disk.
@@ -59,12 +60,15 @@ class VARVE_EXPORT BrokerNode {
     if (auto& store = context_.options.tier.store)
       store = make_timed_store(store, context_.outcomes);
     partition_ports_.add_queue_holds = std::bind_front(&QueueHolds::add_to, &queue_holds_);
+    partition_ports_.queue_use = std::bind_front(&QueueHolds::use_of, &queue_holds_);
+    partition_ports_.review_queues = std::bind_front(&QueueHolds::hurry, &queue_holds_);
   }
 
   Holds holds_in(const std::vector<std::shared_ptr<Partition>>& partitions) {
     Holds all;
     for (const auto& partition : partitions) partition->list_holds(all);
     backups_.list_holds(all);
+    queue_holds_.list_holds(all);
     return all;
   }
 
@@ -85,9 +89,7 @@ class VARVE_EXPORT BrokerNode {
  private:
   void report_clock() { context_.clock->report(context_); }
 
-  void follow_queues() {
-    if (!context_.closed) queue_holds_.refresh();
-  }
+  void follow_queues() { queue_holds_.review(); }
 
   void review() {
     const std::unique_lock lock(review_mutex_, std::try_to_lock);
@@ -106,7 +108,7 @@ class VARVE_EXPORT BrokerNode {
   }
 
   BackupServer backups_{context_};
-  QueueHolds queue_holds_{*this};
+  QueueHolds queue_holds_{*this, context_};
   std::mutex review_mutex_;
   Task review_;
 };

@@ -85,8 +85,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     return static_cast<std::int64_t>(std::min<std::uint64_t>(size, DiskBudget::unlimited));
   }
   const DiskLimits& limits() const { return context_.options.disk; }
-  // What eviction keeps free, and below which a warning is logged.
-  std::int64_t headroom() const { return std::min(measured_.capacity / 10, 4096 * mib); }
+  std::int64_t headroom() const { return budget_.headroom(); }
   bool evicts() const { return context_.deletion.evicts_when_full(); }
 
   // After a failure the budget goes on from the previous measurement.
@@ -137,8 +136,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     context_.counters.disk_full = full ? 1 : 0;
   }
 
-  // Below this, the holds are asked to give way.
-  bool is_tight() const { return budget_.is_limited() && budget_.available() < headroom() * 5 / 4; }
+  bool is_tight() const { return budget_.is_tight(); }
 
   // What costs nothing goes first: copies of archived records, and then the progress of backups.
   void make_holds_yield(Holds& holds, bool ends_backups) {
@@ -158,9 +156,10 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
       lacks_reserve_ = true;
       return context_.reserve.shrink(*context_.volume);
     }
-    if (!lacks_reserve_) return false;
-    lacks_reserve_ = !context_.reserve.keep(*context_.volume);
-    return !lacks_reserve_;
+    // A table may have released it for a quota, which the free space does not show.
+    if (!lacks_reserve_ && Clock::now() < renew_at_) return false;
+    renew_at_ = Clock::now() + context_.options.expiration_interval;
+    return context_.reserve.renew(*context_.volume) && std::exchange(lacks_reserve_, false);
   }
 
   void run_pass() {
@@ -182,6 +181,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     findings_.set(findings_of_holds(largest));
     if (!is_tight()) return finish_pass(false);
     if (!was_tight) return finish_pass(true);
+    contents_.review_queues();
     make_holds_yield(holds, is_low);
     // Only the limit counts. Another program that fills the volume must not cost any records.
     const std::int64_t left = measured_.free_in_limit - measured_.reserve + pending;
@@ -234,6 +234,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
   Clock::duration cost_{};
   bool warned_ = false;
   bool lacks_reserve_ = false;
+  Clock::time_point renew_at_ = Clock::now() + context_.options.expiration_interval;
 
   std::mutex mutex_;
   std::uint64_t turn_ = 0;  // only the latest timer starts a pass

@@ -1,5 +1,5 @@
 // Measures a node's disk space for its DiskBudget, reports shortages, and frees space before
-// producers are refused.
+// producers are refused. It also shrinks and renews the DiskReserve.
 #pragma once
 
 #include <functional>
@@ -10,10 +10,11 @@
 
 namespace varve::inline v0::stream {
 
-// Both are called on a worker.
+// All are called on a worker.
 struct DiskContents {
   std::function<std::vector<std::shared_ptr<Partition>>()> partitions{};  // that may be evicted
   std::function<Holds()> holds{};
+  Task review_queues{};  // space is short
 };
 
 // Measures once, and then on the context's executor until that stops. Errors:

@@ -90,6 +90,7 @@ Result<void> LocalCatalog::load() {
 
 void LocalCatalog::start() {
   const auto all = std::make_shared<const Partitions>(partitions());
+  if (!all->empty()) context_.reserve.establish(*context_.volume);
   for (std::size_t i = 0; i < concurrent_opens; ++i) open_next(all, i);
   for (const KeyValue& entry : metadata_.scan(deleted_prefix)) {
     if (auto topic = decode_topic(*entry.value))
@@ -190,7 +191,7 @@ Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   // Lowering a retention is a remedy for a full disk, and a new topic is none.
   const auto reserve = is_new ? Table::Reserve::spare : Table::Reserve::use;
   VARVE_TRY(metadata_.write_now(changes, reserve).result());
-  if (is_new) context_.reserve.keep(*context_.volume);
+  if (is_new) context_.reserve.establish(*context_.volume);
   install(next, settings);
   context_.capacity.set_load(partition_count_);
   return next;

@@ -85,8 +85,9 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
       if (!restore.entries.empty()) metadata_.write(restore.entries, nullptr);
       Restore::confirm(context_);
     });
-    VARVE_TRY(start_disk_keeper(
-        context_, {[this] { return catalog_.partitions(); }, [this] { return holds(); }}));
+    VARVE_TRY(
+        start_disk_keeper(context_, {[this] { return catalog_.partitions(); },
+                                     [this] { return holds(); }, partition_ports_.review_queues}));
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
@@ -155,6 +156,10 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
     service_.send(DescribeShareGroup{group}, std::move(done));
   }
 
+  void find_readers(const FindReaders& request, Done<FindReaders::Reply> done) override {
+    service_.send(request, std::move(done));
+  }
+
   void count(BrokerCounters& counters) const override {
     catalog_.count(counters);
     shard_.count(counters);
@@ -203,7 +208,6 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
   }
 
   void expire() override {
-    if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
     shard_.expire();
     for (const auto& partition : catalog_.partitions()) partition->expire_producers();
   }

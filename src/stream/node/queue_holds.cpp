@@ -1,5 +1,7 @@
 #include "stream/node/queue_holds.hpp"
 
+#include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "stream/node/broker_node.hpp"
@@ -8,76 +10,267 @@
 #include "stream/share/resend_group.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
 
-const QueueHolds::Holders& QueueHolds::holders() {
-  const Catalog& catalog = node_.catalog();
-  const std::uint64_t revision = catalog.values_revision();
-  if (revision_ == revision) return holders_;
-  Holders next;
-  for (const auto& [queue, topics] : all_queue_topics(catalog)) {
-    const GroupSettings settings = group_settings(catalog, queue);
-    if (!settings.holds_retention) continue;
-    for (const std::string& topic : topics) next[topic].push_back({queue, queue});
-    if (!settings.dead_letter_topic.empty())
-      next[settings.dead_letter_topic].push_back({queue, resend_group_of(queue)});
-  }
-  revision_ = revision;
-  return holders_ = std::move(next);
+std::int64_t start_of_group(const auto& starts, const std::string& group, const ShareId& id) {
+  const auto known = starts.find(group);
+  if (known == starts.end()) return 0;
+  const auto start = known->second.find(id);
+  return start != known->second.end() ? start->second : 0;
 }
 
-void QueueHolds::add_to(const TopicPartition& id, const Uuid& topic_id, HoldList& holds) {
-  const std::lock_guard lock(mutex_);
-  const Holders& all = holders();
-  const auto found = all.find(id.topic);
-  if (found == all.end()) return;
-  for (const Holder& holder : found->second) {
-    detail::Hold& hold = holds.emplace_back(detail::Hold{detail::HoldKind::queue, 0, holder.queue});
-    const auto known = progress_.find(holder.group);
-    if (known == progress_.end()) continue;
-    const auto start = known->second.starts.find({topic_id, id.partition});
-    if (start != known->second.starts.end()) hold.offset = as_offset(start->second).value;
-  }
-}
+}  // namespace
 
-void QueueHolds::refresh() {
-  std::unique_lock lock(mutex_);
-  const Holders all = holders();
-  lock.unlock();
-  std::map<std::string, TopicIds> wanted;  // by group
-  for (const auto& [name, of_topic] : all) {
+// Asks how far the queues are, then who else reads what they have finished, and then acts. Its
+// steps run one at a time, on workers.
+class QueueHolds::Review : public std::enable_shared_from_this<Review> {
+ public:
+  Review(QueueHolds& owner, Readers readers, const std::set<std::string>& earlier_topics)
+      : owner_(owner), node_(owner.node_), readers_(std::move(readers)) {
+    for (const std::string& topic : earlier_topics) readers_.try_emplace(topic);
+  }
+
+  void begin() {
+    std::set<std::string> wanted;
+    for (const auto& [name, of_topic] : readers_) {
+      if (!add_replicas(name)) continue;
+      for (const Reader& reader : of_topic) wanted.insert(reader.group);
+    }
+    groups_.assign(wanted.begin(), wanted.end());
+    const Gather<ShareGroupDescription> all(groups_.size(), next(&Review::on_described));
+    for (std::size_t i = 0; i < groups_.size(); ++i) node_.describe_shares(groups_[i], all.slot(i));
+  }
+
+ private:
+  struct Replica {
+    TopicPartition id{};
+    Uuid topic_id{};
+    std::shared_ptr<Partition> partition{};
+    // Before the coordinator was asked, so that what has arrived since does not pass for a backlog.
+    std::int64_t end = 0;
+    std::int64_t finished = 0;  // by all that are known to read it
+  };
+
+  template <class T>
+  Done<T> next(void (Review::*step)(const T&)) {
+    return [self = shared_from_this(), step](T result) {
+      self->owner_.context_.executor.post([self, step, result = std::move(result)] {
+        if (!self->owner_.context_.closed) std::invoke(step, *self, result);
+      });
+    };
+  }
+
+  // Returns whether any of them could delete a segment.
+  bool add_replicas(const std::string& name) {
     const TopicPtr topic = node_.catalog().topic(name);
     bool may_expire = false;
     for (std::int32_t index = 0; topic && index < std::ssize(topic->partitions); ++index) {
       const auto partition = node_.find_partition({name, index});
       if (!partition) continue;
-      partition->follow_holds();
       may_expire = may_expire || partition->may_expire();
+      replicas_.push_back(
+          {{name, index}, topic->id, partition, partition->replica_view().high_watermark});
     }
-    if (!may_expire) continue;
-    for (const Holder& holder : of_topic) wanted[holder.group][name] = topic->id;
+    if (may_expire) asked_[name] = topic->id;
+    return may_expire;
   }
-  lock.lock();
-  // A group can be reset, so an answer that is not renewed must not stay.
-  std::erase_if(progress_, [&](const auto& one) { return !wanted.contains(one.first); });
-  std::erase_if(wanted, [this](const auto& one) {
-    return std::exchange(progress_[one.first].is_asked, true);
-  });
-  lock.unlock();
-  for (const auto& [group, topics] : wanted) ask(group, topics);
+
+  std::int64_t start_of(const Reader& reader, const Replica& replica) const {
+    return start_of_group(starts_, reader.group, {replica.topic_id, replica.id.partition});
+  }
+
+  // A reply names its topics, and says nothing about a later topic of the same name.
+  void on_described(const std::vector<ShareGroupDescription>& all) {
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const Errc error = all[i].status.code;
+      is_complete_ = is_complete_ && (error == Errc::none || error == Errc::group_id_not_found);
+      for (const ShareProgress& one : all[i].progress) {
+        const auto topic = asked_.find(one.partition.topic);
+        if (topic != asked_.end() && one.start > 0)
+          starts_[groups_[i]][{topic->second, one.partition.partition}] = one.start;
+      }
+    }
+    std::set<std::string> topics;
+    for (Replica& replica : replicas_) {
+      const std::vector<Reader>& readers = readers_.at(replica.id.topic);
+      replica.finished = readers.empty() ? 0 : replica.end;
+      for (const Reader& reader : readers)
+        replica.finished = std::min(replica.finished, start_of(reader, replica));
+      if (replica.finished > 0 && replica.partition->has_finished_below(replica.finished))
+        topics.insert(replica.id.topic);
+      else
+        replica.finished = 0;
+    }
+    FindReaders request;
+    for (const std::string& name : topics) {
+      const TopicPtr topic = node_.catalog().topic(name);
+      if (!topic) return;  // the next review does without it
+      for (std::int32_t index = 0; index < std::ssize(topic->partitions); ++index)
+        request.partitions.push_back({name, index});
+    }
+    if (topics.empty()) return conclude({});
+    search_began_ = Clock::now();
+    node_.find_readers(request, next(&Review::on_readers));
+  }
+
+  // The search visits every group, so with very many of them it must stay rare.
+  void on_readers(const FindReaders::Reply& others) {
+    if (others.error == Errc::none)
+      pause_ =
+          std::clamp<Clock::duration>(5 * (Clock::now() - search_began_), pause_, 10 * interval);
+    conclude(others);
+  }
+
+  void conclude(const FindReaders::Reply& others) {
+    std::map<TopicPartition, const SlowestReader*> slowest;
+    for (const SlowestReader& one : others.items) slowest[one.partition] = &one;
+    for (Replica& replica : replicas_) {
+      if (others.error != Errc::none) replica.finished = 0;
+      const auto found = slowest.find(replica.id);
+      if (asked_.contains(replica.id.topic))
+        add_backlogs(replica, found != slowest.end() ? found->second : nullptr);
+      else
+        add_no_backlogs(replica);
+    }
+    publish(is_complete_ && others.error == Errc::none);
+    for (const Replica& replica : replicas_) {
+      replica.partition->follow_holds();
+      if (replica.finished > 0) replica.partition->delete_finished(replica.finished);
+    }
+  }
+
+  void add_backlogs(Replica& replica, const SlowestReader* other) {
+    const auto add = [&](OwnedBacklog one, std::int64_t start, bool holds) {
+      one.backlog = replica.partition->backlog(start, replica.end, holds);
+      if (!holds && one.backlog.kept_bytes != 0)
+        unlisted_.push_back({one.kind, one.owner, replica.id.topic, one.backlog.kept_bytes});
+      backlogs_.push_back(std::move(one));
+    };
+    for (const Reader& reader : readers_.at(replica.id.topic)) {
+      const bool has_letters = reader.has_letters();
+      add({HoldKind::queue, reader.queue, replica.id, has_letters}, start_of(reader, replica),
+          reader.holds_retention && !(has_letters && replica.partition->expires_letters()));
+    }
+    if (other == nullptr || other->offset >= replica.finished) return;
+    replica.finished = other->offset;
+    add({HoldKind::group, other->group, replica.id}, other->offset, false);
+  }
+
+  // Its producers may still have to pay for what the same queue keeps elsewhere.
+  void add_no_backlogs(const Replica& replica) {
+    for (const Reader& reader : readers_.at(replica.id.topic))
+      backlogs_.push_back({HoldKind::queue, reader.queue, replica.id, reader.has_letters()});
+  }
+
+  // A group can be reset, so a start that is not renewed must not stay. But the verdicts do: a
+  // fail-over of the coordinator must not refuse producers.
+  void publish(bool can_judge) {
+    Context& context = owner_.context_;
+    auto verdicts = judge_holds(backlogs_, *context.disk, context.deletion.evicts_when_full());
+    const Clock::time_point now = Clock::now();
+    owner_.earliest_ =
+        now + std::max(pause_, std::min<Clock::duration>(4 * (now - began_), interval));
+    const std::lock_guard lock(owner_.mutex_);
+    owner_.starts_ = std::move(starts_);
+    if (!can_judge) return;
+    for (const Replica& replica : replicas_)
+      replica.partition->set_pressure(verdicts[replica.id.topic].pressure(replica.id.partition));
+    owner_.verdicts_ = std::move(verdicts);
+    owner_.unlisted_ = std::move(unlisted_);
+    owner_.topics_.clear();
+    for (const auto& [name, of_topic] : readers_)
+      if (!of_topic.empty()) owner_.topics_.insert(name);
+  }
+
+  QueueHolds& owner_;
+  BrokerNode& node_;
+  const Clock::time_point began_ = Clock::now();
+  Clock::time_point search_began_{};
+  Clock::duration pause_ = Millis(100);  // at least, until the next review
+  Readers readers_;                      // also has the topics that have lost their last queue
+  std::vector<Replica> replicas_;
+  std::map<std::string, Uuid> asked_;  // the topics that could delete a segment
+  std::vector<std::string> groups_;
+  Starts starts_;
+  bool is_complete_ = true;  // the coordinator has described all groups
+  std::vector<OwnedBacklog> backlogs_;
+  Holds unlisted_;
+};
+
+QueueHolds::QueueHolds(BrokerNode& node, Context& context)
+    : node_(node),
+      context_(context),
+      findings_(context.findings, [this](Findings& all) { report(all); }) {}
+
+const QueueHolds::Readers& QueueHolds::readers() {
+  const Catalog& catalog = node_.catalog();
+  const std::uint64_t revision = catalog.values_revision();
+  if (revision_ == revision) return readers_;
+  Readers next;
+  for (const auto& [queue, topics] : all_queue_topics(catalog)) {
+    const GroupSettings settings = group_settings(catalog, queue);
+    const bool holds = settings.holds_retention;
+    for (const std::string& topic : topics) next[topic].push_back({queue, queue, holds});
+    if (!settings.dead_letter_topic.empty())
+      next[settings.dead_letter_topic].push_back({queue, resend_group_of(queue), holds});
+  }
+  revision_ = revision;
+  return readers_ = std::move(next);
 }
 
-// The reply names its topics, and says nothing about a later topic of the same name.
-void QueueHolds::ask(const std::string& group, const TopicIds& topics) {
-  node_.describe_shares(group, [this, group, topics](const ShareGroupDescription& described) {
-    Progress next;
-    for (const ShareProgress& one : described.progress) {
-      const auto topic = topics.find(one.partition.topic);
-      if (topic != topics.end() && one.start > 0)
-        next.starts[{topic->second, one.partition.partition}] = one.start;
-    }
-    const std::lock_guard lock(mutex_);
-    progress_[group] = std::move(next);
+QueueUse QueueHolds::use_of(const std::string& topic) {
+  const std::lock_guard lock(mutex_);
+  const Readers& all = readers();
+  const auto found = all.find(topic);
+  if (found == all.end()) return {};
+  return {true, std::ranges::any_of(found->second, [](const Reader& one) {
+            return one.has_letters() && one.holds_retention;
+          })};
+}
+
+void QueueHolds::add_to(const TopicPartition& id, const Uuid& topic_id, bool with_letters,
+                        HoldList& holds) {
+  const std::lock_guard lock(mutex_);
+  const Readers& all = readers();
+  const auto found = all.find(id.topic);
+  if (found == all.end()) return;
+  for (const Reader& reader : found->second) {
+    if (!reader.holds_retention || (reader.has_letters() && !with_letters)) continue;
+    const std::int64_t start = start_of_group(starts_, reader.group, {topic_id, id.partition});
+    holds.push_back({detail::HoldKind::queue, as_offset(start).value, reader.queue});
+  }
+}
+
+void QueueHolds::list_holds(Holds& all) {
+  const std::lock_guard lock(mutex_);
+  all.insert(all.end(), unlisted_.begin(), unlisted_.end());
+}
+
+void QueueHolds::report(Findings& all) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [topic, verdict] : verdicts_)
+    if (const auto& finding = verdict.finding(*context_.disk)) all.push_back(*finding);
+}
+
+void QueueHolds::review() {
+  if (context_.closed || Clock::now() < earliest_.load()) return;
+  std::unique_lock lock(mutex_);
+  if (!running_.expired() || (readers().empty() && topics_.empty())) return;
+  const auto next = std::make_shared<Review>(*this, readers(), topics_);
+  running_ = next;
+  lock.unlock();
+  next->begin();
+}
+
+void QueueHolds::hurry() {
+  if (is_hurried_.exchange(true)) return;
+  const bool is_due = detail::guarded([this] {
+    context_.executor.at(std::max(earliest_.load(), Clock::now()), [this] {
+      is_hurried_ = false;
+      context_.executor.post([this] { review(); });
+    });
   });
+  if (!is_due) is_hurried_ = false;
 }
 
 }  // namespace varve::inline v0::stream

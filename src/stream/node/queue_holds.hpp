@@ -1,54 +1,77 @@
-// QueueHolds: keeps retention from the unfinished jobs and the dead letters of queues.
+// QueueHolds: keeps the unfinished jobs and the dead letters of queues, deletes the finished ones,
+// and refuses the producers that would make a hold too large. See docs/internals/partitions.md.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "stream/api/shares.hpp"
+#include "stream/base/finding_board.hpp"
+#include "stream/node/hold_verdicts.hpp"
 #include "stream/partition/partition_holds.hpp"
 
 namespace varve::inline v0::stream {
 
 class BrokerNode;
+struct Context;
 
-// The catalog says which queues hold a topic, and the coordinator how far they are. Every node asks
+// The catalog says which queues read a topic, and the coordinator how far they are. Every node asks
 // for itself and stores nothing: without an answer, a queue holds the whole partition. Any thread;
 // no member blocks.
 class VARVE_EXPORT QueueHolds {
  public:
   static constexpr Millis interval{3000};
 
-  explicit QueueHolds(BrokerNode& node) : node_(node) {}
+  QueueHolds(BrokerNode& node, Context& context);
 
-  void add_to(const TopicPartition& id, const Uuid& topic_id, HoldList& holds);
+  QueueUse use_of(const std::string& topic);
+  void add_to(const TopicPartition& id, const Uuid& topic_id, bool with_letters, HoldList& holds);
+  // Adds the holds that no partition lists: those that keep only finished jobs from being deleted.
+  void list_holds(Holds& all);
+
   // Call it once per `interval`. It asks only about partitions with records that could expire.
-  void refresh();
+  void review();
+  // Has a review begin soon. It may be called under any lock.
+  void hurry();
 
  private:
-  struct Holder {
+  struct Reader {
     std::string queue{};
     std::string group{};  // the queue, or for its dead letters the group that resends them
-  };
-  using Holders = std::map<std::string, std::vector<Holder>>;  // by topic
-  using TopicIds = std::map<std::string, Uuid>;
-  struct Progress {
-    std::map<ShareId, std::int64_t> starts{};
-    bool is_asked = false;
-  };
+    bool holds_retention = false;
 
-  const Holders& holders();  // requires the lock
-  void ask(const std::string& group, const TopicIds& topics);
+    bool has_letters() const { return group != queue; }
+  };
+  using Readers = std::map<std::string, std::vector<Reader>>;             // by topic
+  using Starts = std::map<std::string, std::map<ShareId, std::int64_t>>;  // by group
+  class Review;
+
+  const Readers& readers();  // requires the lock
+  void report(Findings& all);
 
   BrokerNode& node_;
+  Context& context_;
+  std::atomic<bool> is_hurried_{false};
+  std::atomic<Clock::time_point> earliest_{Clock::time_point()};  // of the next review
 
   std::mutex mutex_;
-  std::optional<std::uint64_t> revision_;  // of the catalog's values in `holders_`
-  Holders holders_;
-  std::map<std::string, Progress> progress_;  // by group
+  std::optional<std::uint64_t> revision_;  // of the catalog's values in `readers_`
+  Readers readers_;
+  std::weak_ptr<Review> running_;
+  // The results of the last review.
+  std::set<std::string> topics_;
+  Starts starts_;
+  std::map<std::string, HoldVerdict> verdicts_;
+  Holds unlisted_;
+
+  FindingSource findings_;
 };
 
 }  // namespace varve::inline v0::stream

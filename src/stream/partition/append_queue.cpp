@@ -16,10 +16,10 @@ constexpr std::chrono::seconds retries_expected_for{3};
 
 }  // namespace
 
-AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
-                              std::int32_t leader_epoch, std::vector<Confirmation>& ask,
-                              const std::function<Status(ProducerId)>& admit,
-                              const std::function<Status(std::size_t)>& has_space) {
+AppendRound AppendQueue::take(
+    const ProducerState& committed, std::int64_t end, std::int32_t leader_epoch,
+    std::vector<Confirmation>& ask, const std::function<Status(ProducerId)>& admit,
+    const std::function<Status(const QueuedAppend&, std::size_t)>& has_space) {
   AppendRound round{end};
   round.requests.reserve(waiting_.size());
   ProducerState staged;  // only the producers of this round
@@ -43,7 +43,7 @@ AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
     if (admit && request.is_appended() && !request.marker && !staged.contains(producer))
       request.verdict.status = admit(header.producer);
     if (has_space && request.is_appended() && !request.marker) {
-      request.verdict.status = has_space(size + header.size);
+      request.verdict.status = has_space(request, size);
       if (!request.verdict.status.ok()) expect_retries();
     }
     if (request.is_appended()) {

@@ -21,7 +21,8 @@ struct QueuedAppend {
   // A marker is refused unless the producer is still in this state, which is empty for a new one.
   std::optional<ProducerDescription> only_if{};
   SentAfter sent_after{};
-  std::string transactional_id{};    // as in ProduceRequest
+  std::string transactional_id{};  // as in ProduceRequest
+  Purpose purpose = Purpose::records;
   ProducerState::Verdict verdict{};  // set by AppendQueue::take()
 
   bool is_appended() const { return verdict.status.ok() && !verdict.duplicate_of; }
@@ -50,11 +51,11 @@ class AppendQueue {
   // Judges the waiting requests in order against `committed`, the state at offset `end`, and the
   // requests before them. Adds the transactions to ask the coordinator about to `ask`.
   // `admit` may refuse a producer's first batch, and `has_space` any new batch; it gets the size
-  // of the round with that batch.
+  // of the round before that batch.
   AppendRound take(const ProducerState& committed, std::int64_t end, std::int32_t leader_epoch,
                    std::vector<Confirmation>& ask,
                    const std::function<Status(ProducerId)>& admit = {},
-                   const std::function<Status(std::size_t)>& has_space = {});
+                   const std::function<Status(const QueuedAppend&, std::size_t)>& has_space = {});
   // Returns a round of which nothing was appended to the front, to be judged again.
   void put_back(AppendRound round);
   std::vector<QueuedAppend> take_all();

@@ -193,6 +193,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
                                 before + total_max() - std::min(total_max(), total_.load()));
     limits.at_least_one = total_ == 0;
     limits.other_bytes = total_ - before;
+    limits.queue = request_.queue;
     if (view.archive && !limits.retry) limits.retry = callback(&Fetch::wake);
     ReadProgress progress = context_.read_ahead->read(view, cursor.offset, limits, cursor.result);
     cursor.has_backlog = progress.full && !cursor.result.borrowed.empty();

@@ -179,7 +179,7 @@ Result<void> LocalPartition::append_request(const ProduceRequest& request, Produ
     if (refused != Errc::none) return refuse(unconfirmed_status(refused));
     if (const Status status = state().admit_producer(header.producer); !status.ok())
       return refuse(status);
-    if (const Status status = admit(header.size); !status.ok()) {
+    if (const Status status = admit(header.size, request.purpose); !status.ok()) {
       state().change_producers([&](auto& all) { all.add_failure(header, batch->base_time_ms); });
       return refuse(status);
     }

@@ -243,22 +243,6 @@ Result<void> Partition::apply_policies() {
   return log.set_compaction(compaction);
 }
 
-Result<void> Partition::apply_retention() {
-  has_retention_ = settings_->retention.bytes != 0 || settings_->retention.age > Millis(0);
-  const bool deletes = has_retention_ || state_.archive();
-  if (deletes && !pin_) VARVE_TRY(pin_log_start());
-  move_pin();
-  VARVE_TRY(set_retention());
-  if (!deletes) pin_.reset();
-  return {};
-}
-
-Result<void> Partition::set_retention() {
-  Log& log = state_.log()->core();
-  if (!state_.archive()) return log.set_retention(settings_->retention);
-  return state_.archive()->set_retention(log, settings_->local_retention, settings_->retention);
-}
-
 // Readers must know the archive before local retention deletes anything.
 Result<void> Partition::configure_archive() {
   Log& log = state_.log()->core();
@@ -281,17 +265,38 @@ std::optional<StoredBatch> Partition::accept(const ProduceRequest& request,
   }
   BatchRules rules = settings_->rules;
   rules.allow_zstd = request.allow_zstd;
+  rules.is_resent = request.purpose == Purpose::resend;
+  if (request.purpose != Purpose::records) {
+    // A dead-letter topic keeps a limit that was lowered for it.
+    const bool is_lowered =
+        std::cmp_less(rules.bytes_max, number_setting("max.message.bytes", {}, context_.options));
+    if (rules.is_resent || !is_lowered) rules.bytes_max = settings_->batch_bytes_limit();
+    rules.uncompressed_bytes_max = rules.record_bytes_max = records_bytes_limit;
+  }
   auto batch = accept_batch(request.batch, rules, context_.now_ms(), result.record_errors);
   if (batch) return *std::move(batch);
   result.status = to_status(batch.error());
   return std::nullopt;
 }
 
-Status Partition::admit(std::size_t size) const {
-  if (context_.disk->admits(static_cast<std::int64_t>(size))) return {};
+Status Partition::admit(std::size_t size, Purpose purpose, std::size_t ahead) const {
+  const DiskBudget& disk = *context_.disk;
+  const auto own = static_cast<std::int64_t>(size);
+  const auto others = static_cast<std::int64_t>(ahead);
+  const bool is_new = purpose == Purpose::records;
+  const bool fits =
+      is_new ? disk.admits(others + own) : disk.admits_to_reserve(own, purpose, others);
+  const char* const held = is_new ? space_->hold_refusal(others) : nullptr;
+  if (ports_.review_queues && (held != nullptr || (fits && space_->count_admitted(own))))
+    ports_.review_queues();
+  if (fits && held == nullptr) return {};
   ++context_.counters.disk_refusals;
+  if (fits) return {Errc::storage_error, held};
   ++context_.counters.storage_errors;
-  return {Errc::storage_error, context_.disk->shortage()};
+  if (is_new) return {Errc::storage_error, disk.shortage()};
+  return {Errc::storage_error,
+          "the disk is full, and jobs have used their part of disk.reserve_bytes; run "
+          "'varve queue resend' and the queue's workers in turns, or free disk space"};
 }
 
 ProduceResult Partition::produced(const BatchHeader& header,
@@ -338,18 +343,22 @@ void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
 
 bool Partition::is_evictable() const { return space_->is_evictable(); }
 
+Result<void> Partition::delete_through(const SegmentInfo& last) {
+  if (state_.snapshot_offset() < as_number(last.offsets.end)) store_snapshot();
+  if (!state_.log()) return varve::Errc::closed;
+  Log& log = state_.log()->core();
+  if (!last.sealed) VARVE_TRY(log.roll());
+  VARVE_TRY(log.truncate_prefix(last.offsets.end));
+  state_.wake_watchers();
+  return {};
+}
+
 void Partition::evict(const SegmentInfo& last, std::uint64_t size, Done<Status> done) {
-  const auto run = [this, size, end = as_number(last.offsets.end),
-                    sealed = last.sealed]() -> Status {
-    if (state_.snapshot_offset() < end) store_snapshot();
+  const auto run = [this, size, last, end = as_number(last.offsets.end)]() -> Status {
     const PartitionView now = replica_view();
     if (!now.log || !is_evictable() || permitted(Deletion::eviction, holds(), end) < end)
       return {Errc::policy_violation, "the partition has changed"};
-    Log& log = now.log->core();
-    if (!sealed) {
-      if (const auto rolled = log.roll(); !rolled) return to_status(rolled.error());
-    }
-    if (const auto cut = log.truncate_prefix(as_offset(end)); !cut) return to_status(cut.error());
+    if (const auto cut = delete_through(last); !cut) return to_status(cut.error());
     const std::int64_t begin = std::max(now.start, evicted_below_.exchange(end));
     context_.counters.disk_deleted_bytes += size;
     context_.log(LogLevel::warn, "disk_records_deleted",
@@ -358,7 +367,6 @@ void Partition::evict(const SegmentInfo& last, std::uint64_t size, Done<Status> 
                   {"begin_offset", std::min(begin, end)},
                   {"end_offset", end},
                   {"bytes", static_cast<std::int64_t>(size)}});
-    state_.wake_watchers();
     return {};
   };
   post([run, done = std::move(done)] {

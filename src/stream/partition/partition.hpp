@@ -72,10 +72,22 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   void hold_for_backup(std::uint64_t backup, Done<Result<BackupHold>> done);
   // What needs this replica's records. Every deletion asks permitted() with these.
   HoldList holds() const;
-  // Lets retention know of a hold that has begun or moved back without a batch.
+  // Lets retention know of a queue or a hold that has begun, moved or ended without a batch.
   void follow_holds();
-  // Whether it has a retention, and a sealed or archived segment that this could delete.
+  // Whether it has a segment that its retention, or the end of its jobs, could delete.
   bool may_expire() const;
+
+  // For QueueHolds.
+  // Of a reader that is at `begin`, up to `end`. `holds`: it holds back the retention.
+  Backlog backlog(std::int64_t begin, std::int64_t end, bool holds) const;
+  void set_pressure(HoldPressure pressure);
+  // Whether dead letters obey the retention here, because the topic has set it.
+  bool expires_letters() const { return expires_letters_; }
+  // With delete.finished.jobs: whether a segment can go if all below `end` is finished. The second
+  // one deletes those of this replica.
+  bool has_finished_below(std::int64_t end) const { return last_finished(end).has_value(); }
+  void delete_finished(std::int64_t end);
+
   // Unlike the other members, the next four may wait for the disk.
   std::optional<BackupHold> find_hold(std::uint64_t backup) const {
     return state_.holds().find_backup(backup);
@@ -195,8 +207,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   void move_pin();
   // Validates and converts the request's batch. After an error `result` is the reply.
   std::optional<StoredBatch> accept(const ProduceRequest& request, ProduceResult& result) const;
-  // Whether this node has the disk space for a new batch of a producer.
-  Status admit(std::size_t size) const;
+  // Whether this node has the disk space for a new batch, behind `ahead` bytes of others.
+  Status admit(std::size_t size, Purpose purpose, std::size_t ahead = 0) const;
   // Counts a batch that is a duplicate or in the log, and returns its reply.
   ProduceResult produced(const BatchHeader& header, std::optional<std::int64_t> duplicate_of);
   // Does nothing if the stored snapshot is current. `warn`: a failure is logged.
@@ -214,9 +226,13 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   void post_in_turn(Task work);
   bool must_reopen() const;
   Result<void> configure_archive();
+  bool has_retention() const { return retention_bytes_ != 0 || retention_age_.load() > Millis(0); }
+  const Retention& retention() const;
   Result<void> apply_retention();
   Result<void> set_retention();
   Result<void> pin_log_start();
+  std::optional<SegmentInfo> last_finished(std::int64_t end) const;
+  Result<void> delete_through(const SegmentInfo& last);
   void save_times(bool closing);
 
   Context& context_;
@@ -230,12 +246,17 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   const std::shared_ptr<PartitionFindings> findings_;
   std::atomic<std::int64_t> evicted_below_{0};
   std::atomic<std::int64_t> requested_start_{0};
-  std::atomic<bool> has_retention_{false};
+  // The retention in effect; zero: no limit.
+  std::atomic<std::int64_t> retention_bytes_{0};
+  std::atomic<Millis> retention_age_{Millis(0)};
+  std::atomic<bool> deletes_finished_{false};
+  std::atomic<bool> expires_letters_{false};
 
   // For the strand.
   std::shared_ptr<const TopicSettings> settings_;
   std::shared_ptr<const TopicSettings> opened_with_;
   std::optional<Pin> pin_;  // keeps retention below the holds
+  QueueUse queue_use_;
   bool pin_move_due_ = false;
   bool offline_ = false;
   bool closed_ = false;

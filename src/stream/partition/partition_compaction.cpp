@@ -45,7 +45,8 @@ class PartitionPass final : public BatchCompactor {
   // The log's own encoding loses nothing of other batches, and joins small ones.
   bool rewrites(const BatchView& batch) const override {
     const auto stored = view_stored(batch);
-    return stored && (stored->header.codec() != 0 || stored->header.log_append_time());
+    return stored && (stored->header.codec() != 0 || stored->header.log_append_time() ||
+                      stored->header.resent());
   }
 
   Result<Buffer> rewrite(const BatchView& batch, const KeptRecords& kept) override {

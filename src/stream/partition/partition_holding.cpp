@@ -1,27 +1,116 @@
-// The members of Partition that begin, end and list its holds.
+// The members of Partition that apply its retention, and begin, end and list its holds.
 #include <algorithm>
 #include <utility>
 
 #include "stream/partition/partition.hpp"
+#include "stream/partition/partition_space.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 
 HoldList Partition::holds() const {
   HoldList all = state_.list_holds();
-  if (has_retention_ && ports_.add_queue_holds) ports_.add_queue_holds(id_, topic_id_, all);
+  if ((has_retention() || deletes_finished_) && ports_.add_queue_holds)
+    ports_.add_queue_holds(id_, topic_id_, !expires_letters_, all);
   return all;
 }
 
 bool Partition::may_expire() const {
-  if (!has_retention_) return false;
+  if (!has_retention() && !deletes_finished_) return false;
   const PartitionView now = replica_view();
   if (!now.log) return false;
-  return now.archive || std::ranges::any_of(now.log->core().segments(), &SegmentInfo::sealed);
+  return now.archive || std::ranges::any_of(now.log->core().segments(), &SegmentInfo::sealed) ||
+         has_finished_below(now.high_watermark);
 }
 
+// The next append reports a failure of the log.
 void Partition::follow_holds() {
-  if (has_retention_) post([this] { move_pin(); });
+  post([this] {
+    if (!state_.log()) return;
+    if (ports_.queue_use(id_.topic) == queue_use_) return move_pin();
+    if (apply_retention()) space_->fit_segments(state_.log()->core());
+  });
+}
+
+Backlog Partition::backlog(std::int64_t begin, std::int64_t end, bool holds) const {
+  const PartitionView now = replica_view();
+  if (!now.log || now.archive) return {};  // an archive keeps them instead of this disk
+  Backlog all{.limit_bytes = holds ? retention_bytes_.load() : 0};
+  const Millis age_max = holds ? retention_age_.load() : Millis(0);
+  const Timestamp time = context_.expiry_time();
+  std::int64_t expired_bytes = 0;
+  for (const SegmentInfo& one : now.log->core().segments()) {
+    const std::int64_t count = std::min(end, as_number(one.offsets.end)) -
+                               std::max({begin, now.start, as_number(one.offsets.begin)});
+    if (count <= 0) continue;
+    const auto size = static_cast<std::int64_t>(one.bytes * static_cast<std::uint64_t>(count) /
+                                                one.offsets.size());
+    all.bytes += size;
+    if (age_max == Millis(0) || !one.newest || *one.newest >= time - age_max) continue;
+    expired_bytes += size;
+    const Millis grace = std::max<Millis>(age_max, std::chrono::hours(1));
+    all.is_overdue = all.is_overdue || *one.newest < time - age_max - grace;
+  }
+  const std::int64_t excess_bytes = all.limit_bytes != 0 ? all.bytes - all.limit_bytes : 0;
+  all.kept_bytes = deletes_finished_ ? all.bytes : std::max(expired_bytes, excess_bytes);
+  return all;
+}
+
+void Partition::set_pressure(HoldPressure pressure) { space_->set_pressure(pressure); }
+
+// A roll costs several syncs, so the active segment goes only when its space matters.
+std::optional<SegmentInfo> Partition::last_finished(std::int64_t end) const {
+  constexpr std::uint64_t active_bytes_min = 64u << 10;
+  const PartitionView now = replica_view();
+  if (!deletes_finished_ || !now.log) return std::nullopt;
+  std::optional<SegmentInfo> last;
+  for (SegmentInfo& one : now.log->core().segments()) {
+    if (as_number(one.offsets.end) > std::min(end, now.high_watermark)) break;
+    if (one.sealed || (one.bytes >= active_bytes_min && context_.disk->is_tight()))
+      last = std::move(one);
+  }
+  return last;
+}
+
+// After a failure, the next review tries again.
+void Partition::delete_finished(std::int64_t end) {
+  post([this, end] {
+    if (const auto last = last_finished(permitted(Deletion::topic_retention, holds(), end)))
+      (void)delete_through(*last);
+  });
+}
+
+// In a dead-letter topic that sets a limit, the broker's default for the other one would delete
+// letters that nobody has asked to delete.
+const Retention& Partition::retention() const {
+  return queue_use_.has_letters && settings_->own_retention ? *settings_->own_retention
+                                                            : settings_->retention;
+}
+
+// The hold of dead letters begins before the log has the defaults, and ends after it has lost them.
+Result<void> Partition::apply_retention() {
+  if (ports_.queue_use) queue_use_ = ports_.queue_use(id_.topic);
+  const bool frees_letters = queue_use_.has_letters && settings_->own_retention;
+  if (!frees_letters) expires_letters_ = false;
+  retention_bytes_ = static_cast<std::int64_t>(retention().bytes);
+  retention_age_ = retention().age;
+  deletes_finished_ = settings_->deletes_finished && !state_.archive();
+  space_->set_queue(queue_use_.is_read,
+                    queue_use_.has_letters || (queue_use_.is_read && deletes_finished_));
+  const bool deletes = has_retention() || state_.archive();
+  if (deletes && !pin_) VARVE_TRY(pin_log_start());
+  move_pin();
+  VARVE_TRY(set_retention());
+  if (!deletes) pin_.reset();
+  if (frees_letters && !expires_letters_.exchange(true)) move_pin();
+  return {};
+}
+
+Result<void> Partition::set_retention() {
+  Log& log = state_.log()->core();
+  if (!state_.archive()) return log.set_retention(retention());
+  return state_.archive()->set_retention(log, settings_->local_retention, retention());
 }
 
 Result<void> Partition::pin_log_start() {

@@ -25,6 +25,25 @@ inline std::int64_t permitted(Deletion deletion, const HoldList& holds, std::int
   return as_number(std::min(as_offset(wanted), Offset{detail::limit(deletion, holds).offset}));
 }
 
+// What a topic is to the queues.
+struct QueueUse {
+  bool is_read = false;      // it has the jobs or the dead letters of one
+  bool has_letters = false;  // of one that holds back retention
+
+  friend bool operator==(const QueueUse&, const QueueUse&) = default;
+};
+
+// When a partition refuses its producers because of what a queue or group keeps.
+enum class HoldPressure : std::uint8_t { none, in_headroom, always };
+
+// The records of a replica that one reader has not finished. The amounts are estimates.
+struct Backlog {
+  std::int64_t bytes = 0;
+  std::int64_t kept_bytes = 0;   // those that would be deleted without that reader
+  std::int64_t limit_bytes = 0;  // the retention.bytes that it holds back; 0: none
+  bool is_overdue = false;       // it has records far older than a retention that it holds back
+};
+
 std::string backup_owner(std::uint64_t backup);
 
 // Keeps a partition's records in place until a backup has copied them.

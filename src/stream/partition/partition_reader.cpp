@@ -7,6 +7,7 @@
 
 #include "common/missing_offsets.hpp"
 #include "stream/format/records.hpp"
+#include "stream/format/resent_job.hpp"
 #include "stream/format/stored_batch.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -113,8 +114,10 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
     const bool must = limits.at_least_one && size == 0;
     const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
     if (!must && !fits()) return true;
+    const auto kafka = view_stored(batch);
+    const bool is_resent = kafka && kafka->header.resent();
     const bool borrows =
-        limits.lender && stored >= borrowed_bytes_min &&
+        !is_resent && limits.lender && stored >= borrowed_bytes_min &&
         limits.other_bytes + size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
     if (borrows && own) reader = &limits.lender->keep(*std::exchange(own, std::nullopt));
     if (borrows) reader->keep_batch();
@@ -126,8 +129,10 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
     }
     const std::size_t before = out.batches.size();
     reserve_fetch(batch, limits, out.batches);
-    if (auto added = append_as_kafka(batch, epoch_of(view, batch), out.batches); !added)
-      return read_failure(view, part, offset, offset, added.error());
+    const std::int32_t epoch = epoch_of(view, batch);
+    const auto added = is_resent ? append_resent_job(*kafka, limits.queue, epoch, out.batches)
+                                 : append_as_kafka(batch, epoch, out.batches);
+    if (!added) return read_failure(view, part, offset, offset, added.error());
     size += out.batches.size() - before;
     if (!must && size > limits.bytes_max) {
       out.batches.resize(before);

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "stream/api/partitions.hpp"
@@ -69,6 +70,7 @@ struct ReadLimits {
   Task retry{};               // called when archived records that were not at hand can be read
   std::shared_ptr<BatchLender> lender{};  // null: all batches are copied
   std::size_t other_bytes = 0;            // that the fetch has from its other partitions
+  std::string_view queue{};               // as in FetchRequest
 };
 
 struct ReadProgress {

@@ -38,6 +38,38 @@ void PartitionSpace::configure(const TopicSettings& settings) {
   changed_ = true;
 }
 
+void PartitionSpace::set_queue(bool is_read, bool drains) {
+  has_queue_ = is_read;
+  if (drains_.exchange(drains) != drains) changed_ = true;
+}
+
+std::int64_t PartitionSpace::segment_bytes_max() const {
+  if (!drains_ || !evictable_) return segment_bytes_max_;
+  const auto most = std::clamp<std::int64_t>(budget_->reserve() / 16, fitted_bytes_min, 16 << 20);
+  return std::min(most, segment_bytes_max_.load());
+}
+
+// Producers may not see the names of queues and groups.
+const char* PartitionSpace::hold_refusal(std::int64_t ahead) const {
+  const HoldPressure pressure = pressure_;
+  if (pressure == HoldPressure::always)
+    return "a queue's unfinished jobs exceed the topic's retention.bytes; run its workers, raise "
+           "that limit, or run 'varve queue delete'; 'varve health' names the queue";
+  if (pressure == HoldPressure::in_headroom && budget_->available() - ahead < budget_->headroom())
+    return "disk space is low, and a queue or group of this topic keeps much of it; run its "
+           "workers, resend or trim its dead letters, or delete it; 'varve health' names it";
+  return nullptr;
+}
+
+// Only a review finds a new queue.
+bool PartitionSpace::count_admitted(std::int64_t size) {
+  const std::int64_t much = budget_->headroom() / 2;
+  if ((unreviewed_bytes_ += size) < (has_queue_ ? std::min(segment_bytes_max(), much) : much))
+    return false;
+  unreviewed_bytes_ = 0;
+  return true;
+}
+
 void PartitionSpace::fit_segments(Log& log) {
   if (!changed_) return;
   changed_ = false;
@@ -45,8 +77,10 @@ void PartitionSpace::fit_segments(Log& log) {
   std::uint64_t total = 0;
   for (const SegmentInfo& one : segments) total += one.bytes;
   log_bytes_ = static_cast<std::int64_t>(total);
+  // The first ones may have been allocated before the queue was known, and then never grow.
+  if (drains_ && segments.size() <= 3) changed_ = true;
   if (segments.empty() || segments.back().sealed) return;
-  const std::int64_t oversize = oversize_bytes(*budget_, log_bytes_, segment_bytes_max_);
+  const std::int64_t oversize = oversize_bytes(*budget_, log_bytes_, segment_bytes_max());
   // The next append reports a failure of the log.
   if (std::cmp_greater(segments.back().bytes, oversize)) (void)log.roll();
 }
@@ -55,7 +89,8 @@ Result<void> PartitionSpace::grow(std::int64_t growth, std::int64_t size) {
   // Markers and elections need a little space even if something else has used up the reserve.
   constexpr std::int64_t overdraft_bytes_max = 128 << 10;
   constexpr std::int64_t free_bytes_min = 512 << 10;
-  if (recovering_ || budget_->allows_growth(growth)) {
+  if (recovering_ || budget_->allows_growth(growth) ||
+      (has_queue_ && budget_->allows_growth_of_queue(growth))) {
     overdraft_bytes_ = 0;
   } else if (overdraft_bytes_ + growth <= overdraft_bytes_max &&
              budget_->free_on_volume() - growth >= free_bytes_min) {
@@ -64,19 +99,19 @@ Result<void> PartitionSpace::grow(std::int64_t growth, std::int64_t size) {
     return Error(varve::Errc::no_space, budget_->shortage());
   }
   budget_->charge(growth);
-  if (size > oversize_bytes(*budget_, log_bytes_, segment_bytes_max_)) changed_ = true;
+  if (size > oversize_bytes(*budget_, log_bytes_, segment_bytes_max())) changed_ = true;
   return {};
 }
 
 // A new segment gets a quarter of this.
 std::int64_t PartitionSpace::available() noexcept {
   changed_ = true;
-  return std::min(space_share(*budget_, log_bytes_), 4 * segment_bytes_max_);
+  return std::min(space_share(*budget_, log_bytes_), 4 * segment_bytes_max());
 }
 
 // With the smallest segments, files that are kept for reuse would take more than retention.bytes.
 std::int64_t PartitionSpace::unused() noexcept {
-  return segment_bytes_max_ > fitted_bytes_min ? budget_->available() : available();
+  return segment_bytes_max() > fitted_bytes_min ? budget_->available() : available();
 }
 
 }  // namespace varve::inline v0::stream

@@ -7,6 +7,7 @@
 
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/metered_storage.hpp"
+#include "stream/partition/partition_holds.hpp"
 #include "stream/topic/topic_settings.hpp"
 #include "varve/log.hpp"
 
@@ -25,6 +26,16 @@ class PartitionSpace final : public SpaceMeter {
   // Whether WhenFull::delete_oldest applies to the partition.
   bool is_evictable() const { return evictable_; }
 
+  // A queue's topic may grow into the reserve. `drains`: it deletes records as the queue finishes
+  // them, so a small part of the reserve must fit a segment.
+  void set_queue(bool is_read, bool drains);
+  void set_pressure(HoldPressure pressure) { pressure_ = pressure; }
+
+  // Why a producer's batch is refused for a hold, behind `ahead` bytes; null if it is not.
+  const char* hold_refusal(std::int64_t ahead) const;
+  // Counts an admitted batch. Returns whether a queue's hold may have grown by much.
+  bool count_admitted(std::int64_t size);
+
   // Recovery is never refused space: a log that does not open cannot be trimmed.
   void set_recovering(bool recovering) { recovering_ = recovering; }
 
@@ -37,10 +48,16 @@ class PartitionSpace final : public SpaceMeter {
   std::int64_t unused() noexcept override;
 
  private:
+  std::int64_t segment_bytes_max() const;
+
   const std::shared_ptr<DiskBudget> budget_;
   std::atomic<std::int64_t> segment_bytes_max_{0};
   std::atomic<std::int64_t> log_bytes_{0};
   std::atomic<std::int64_t> overdraft_bytes_{0};
+  std::atomic<std::int64_t> unreviewed_bytes_{0};
+  std::atomic<HoldPressure> pressure_{HoldPressure::none};
+  std::atomic<bool> has_queue_{false};
+  std::atomic<bool> drains_{false};
   std::atomic<bool> evictable_{false};
   std::atomic<bool> recovering_{false};
   std::atomic<bool> changed_{true};  // since fit_segments()

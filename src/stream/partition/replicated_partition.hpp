@@ -112,7 +112,7 @@ class ReplicatedPartition final : public Partition {
   void enqueue(QueuedAppend request);
   void refuse(QueuedAppend& request, Status status);
   void refuse_all(const Status& status);
-  Status admit_on_quorum(std::size_t size) const;
+  Status admit_on_quorum(const QueuedAppend& request, std::size_t ahead) const;
   void submit_next();
   bool has_unreported_loss() const;
   bool may_cache(const AppendRound& round) const;

@@ -54,7 +54,8 @@ void ReplicatedPartition::produce(ProduceRequest request, Done<ProduceResult> do
       return self.enqueue({.batch = *std::move(batch),
                            .done = std::move(done),
                            .sent_after = request.sent_after,
-                           .transactional_id = std::move(request.transactional_id)});
+                           .transactional_id = std::move(request.transactional_id),
+                           .purpose = request.purpose});
     ++self.context().counters.batches_refused;
     done(std::move(refused));
   });
@@ -98,9 +99,11 @@ void ReplicatedPartition::refuse_all(const Status& status) {
 }
 
 // A batch that too few replicas can store would block the markers behind it.
-Status ReplicatedPartition::admit_on_quorum(std::size_t size) const {
+Status ReplicatedPartition::admit_on_quorum(const QueuedAppend& request, std::size_t ahead) const {
   const DiskBudget& disk = *context().disk;
-  if (Status own = admit(size); !own.ok() || !disk.has_full_nodes()) return own;
+  Status own = admit(request.batch.header.size, request.purpose, ahead);
+  // A full follower still has its reserve for the batches that finish jobs.
+  if (!own.ok() || !disk.has_full_nodes() || request.purpose != Purpose::records) return own;
   std::uint32_t usable = 0;
   int voter_margin = 0;
   std::string full;
@@ -130,7 +133,7 @@ void ReplicatedPartition::submit_next() {
   const auto admit = [this](ProducerId producer) { return state().admit_producer(producer); };
   auto round = std::make_shared<AppendRound>(
       queue_.take(state().producers(), state().end(), state().leader_epoch(), ask, admit,
-                  [this](std::size_t size) { return admit_on_quorum(size); }));
+                  std::bind_front(&Self::admit_on_quorum, this)));
   for (const Confirmation& one : ask) {
     auto resume = while_open<Errc>([one](Self& self, const Errc& result) {
       self.queue_.confirm(one, result);

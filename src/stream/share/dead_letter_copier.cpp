@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "stream/format/records.hpp"
+#include "stream/format/resent_job.hpp"
 #include "stream/share/dead_letter_headers.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -74,9 +75,9 @@ class DeadLetterCopier::Pass : public std::enable_shared_from_this<Pass> {
 
   void read() {
     if (next_ == claim_.letters.size()) return claim();
-    service_.fetch({{{from_, claim_.letters[next_].offset}},
-                    Isolation::read_uncommitted,
-                    dead_letter_interval},
+    service_.fetch({.partitions = {{from_, claim_.letters[next_].offset}},
+                    .wait = dead_letter_interval,
+                    .queue = owner_->session_.group},
                    std::bind_front(&Pass::on_read, shared_from_this()));
   }
 
@@ -135,8 +136,7 @@ class DeadLetterCopier::Pass : public std::enable_shared_from_this<Pass> {
     for (const Header& header : kept.headers)
       if (!header.name.starts_with(dead_letter_header::prefix)) headers.push_back(header);
     for (const auto& [name, value] : origin) headers.push_back({name, bytes(value)});
-    const Record record{kept.key, kept.value, headers};
-    return encode_batch({&record, 1}, service_.options().environment->now());
+    return encode_job({kept.key, kept.value, headers}, service_.options().environment->now());
   }
 
   // Each record is a batch, so that one that the topic refuses does not hold back the others.
@@ -145,9 +145,14 @@ class DeadLetterCopier::Pass : public std::enable_shared_from_this<Pass> {
     std::ranges::transform(copies, sent.begin(), &Copy::letter);
     const Gather<ProduceResult> all(
         copies.size(), std::bind_front(&Pass::on_appended, shared_from_this(), std::move(sent)));
-    for (std::size_t i = 0; i < copies.size(); ++i)
-      service_.produce(make_produce_request(to_, std::move(copies[i].batch), Ack::disk),
-                       all.slot(i));
+    // The last reply may come at once, and begin the next step.
+    const std::int32_t leading = claim_.leading;
+    for (std::size_t i = 0; i < copies.size(); ++i) {
+      ProduceRequest request = make_produce_request(to_, std::move(copies[i].batch), Ack::disk);
+      request.purpose = std::cmp_less(copies[i].letter, leading) ? Purpose::first_dead_letter
+                                                                 : Purpose::dead_letter;
+      service_.produce(std::move(request), all.slot(i));
+    }
   }
 
   void on_appended(const std::vector<std::size_t>& sent,

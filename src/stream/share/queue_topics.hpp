@@ -49,4 +49,10 @@ inline void store_queue_topics(Catalog& catalog, const std::string& queue,
   catalog.write_values(queue_topics_space, std::move(changes), std::move(done));
 }
 
+// Errc::unsupported_version for `what` while a node of the cluster may lack protocol_level_queues.
+VARVE_EXPORT Status check_queue_level(const Catalog& catalog, std::string_view what);
+
+// How a queue creates a topic for its jobs or its dead letters.
+CreateTopicRequest queue_topic_request(const Catalog& catalog, std::string name);
+
 }  // namespace varve::inline v0::stream

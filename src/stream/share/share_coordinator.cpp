@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "stream/share/resend_group.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -376,6 +377,10 @@ std::vector<GroupDescription> ShareCoordinator::list(const ListGroupPage& reques
   for (auto next = entries_.lower_bound(request.from);
        next != entries_.end() && all.size() < ListGroupPage::size; ++next) {
     const auto& [name, entry] = *next;
+    // It is a part of its queue, and cannot be deleted before that.
+    if (name.starts_with(resend_group_prefix) &&
+        entries_.contains(name.substr(resend_group_prefix.size())))
+      continue;
     all.push_back({.group = name,
                    .state = entry.group.members().empty() ? GroupState::empty : GroupState::stable,
                    .protocol_type = "share",

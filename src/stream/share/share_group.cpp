@@ -186,12 +186,12 @@ DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& aft
   const auto remains = [](const DeadLetter& one) { return !one.is_copied && !one.is_gone; };
   // A claim that has ended without an error may still have left letters for the next one.
   if (settled != nullptr && !last.letters.empty() &&
-      last.status.ok() != std::ranges::any_of(last.letters, remains)) {
+      (last.resent > 0 || last.status.ok() != std::ranges::any_of(last.letters, remains))) {
     context_.outcomes->note(
         {.name = "copies to the dead-letter topic",
          .failing = checks::dead_letters_blocked,
-         .remedy =
-             "fix that cause, or run 'varve queue alter --no-dead-letters' to discard the records"},
+         .remedy = "fix that cause, run 'varve queue resend' to try the jobs again, or run "
+                   "'varve queue alter --no-dead-letters' to discard them"},
         FindingScope{topics_.at(last.next.id.topic), last.next.id.partition, request.session.group},
         last.status);
   }

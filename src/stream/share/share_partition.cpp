@@ -259,6 +259,7 @@ bool SharePartition::end_delays(Clock::time_point now) {
 DeadLetterClaim SharePartition::claim_dead_letters(const ShareId& id, std::int64_t from,
                                                    Clock::time_point now) {
   DeadLetterClaim claim{.next = {id, from, history_}};
+  std::int64_t leading_end = 0;
   for (auto run = runs_.first(ShareState::dead, from); run;
        run = runs_.first(ShareState::dead, run->end)) {
     if (run->held_until > now) continue;
@@ -270,17 +271,24 @@ DeadLetterClaim SharePartition::claim_dead_letters(const ShareId& id, std::int64
     runs_.put(*run);
     for (std::int64_t offset = run->begin; offset < run->end; ++offset)
       claim.letters.push_back({offset, run->deliveries, run->phase == SharePhase::rejected});
+    if (runs_.first(leading_end, run->begin + 1).value_or(*run).begin != run->begin) continue;
+    leading_end = run->end;
+    claim.leading = static_cast<std::int32_t>(claim.letters.size());
   }
   return claim;
 }
 
 void SharePartition::settle(const DeadLetterClaim& claim) {
   if (claim.next.history != history_) return;
+  std::int64_t index = 0;
   for (const DeadLetter& letter : claim.letters) {
+    const bool is_resent = index++ < claim.resent;
     if (letter.offset >= end_) continue;
     auto run = runs_.first(ShareState::dead, letter.offset, letter.offset + 1);
     if (!run) continue;
-    if (letter.is_copied) {
+    if (is_resent) {
+      put({run->begin, run->end});
+    } else if (letter.is_copied) {
       ++counters_->share_dead_letters;
       finish(*run);
     } else if (letter.is_gone) {

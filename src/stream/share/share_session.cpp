@@ -6,7 +6,9 @@
 
 #include "stream/base/executor.hpp"
 #include "stream/share/dead_letter_copier.hpp"
+#include "stream/share/resend_group.hpp"
 #include "stream/share/share_batches.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -178,9 +180,13 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
     if (!wanted.empty()) {
       const std::int32_t bytes_max =
           std::min(request_.bytes_max, std::max(request_.bytes_min, session_->read_bytes_.load()));
-      wake = session_->reader_.fetch(
-          {std::move(wanted), settings_.isolation, wait, request_.bytes_min, bytes_max},
-          std::bind_front(&Fetcher::on_read, self));
+      wake = session_->reader_.fetch({.partitions = std::move(wanted),
+                                      .isolation = settings_.isolation,
+                                      .wait = wait,
+                                      .bytes_min = request_.bytes_min,
+                                      .bytes_max = bytes_max,
+                                      .queue = session_->ref_.group},
+                                     std::bind_front(&Fetcher::on_read, self));
     } else if (wait == Millis(0)) {
       return finish({});
     } else {
@@ -203,8 +209,11 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
     for (std::size_t i = 0; i < results.size(); ++i) {
       const SharePosition& from = reading_[i];
       FetchedPartition& result = results[i];
-      if (!resolve(from.id)) continue;
+      const auto partition = resolve(from.id);
+      if (!partition) continue;
       if (ShareOffer offer = make_share_offer(from, result); offer.end > from.offset) {
+        if (result.status.code == Errc::offset_out_of_range)
+          deleted_.push_back({*partition, from.offset, offer.end});
         offers.push_back(std::move(offer));
         size += offered_.emplace_back(std::move(result.batches)).size();
       } else if (result.status.code == Errc::offset_out_of_range) {
@@ -229,6 +238,7 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
 
   void on_acquired(AcquireShares::Reply reply) {
     if (reply.error != Errc::none) return finish({reply.error});
+    for (const DeletedShares& one : std::exchange(deleted_, {})) session_->note_deleted(one);
     ShareFetchResult result;
     reply.items.resize(offered_.size());
     for (std::size_t i = 0; i < offered_.size(); ++i) {
@@ -286,6 +296,7 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
   std::vector<SharePosition> reading_;     // what the current step is about
   std::vector<Buffer> offered_;            // their batches, during acquire()
   std::vector<SharePosition> beyond_end_;  // these wait for a rewind, or for the log to grow
+  std::vector<DeletedShares> deleted_;     // what the offers pass, during acquire()
   std::map<ShareId, Status> failed_;
   std::uint64_t rounds_ = 0;
   int late_rounds_ = 0;
@@ -345,6 +356,28 @@ void ShareSession::acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors
         if (result.error == Errc::none) copier->copy(failed);
         done(std::move(result));
       });
+}
+
+// Trimming a dead-letter topic is the way to discard letters.
+void ShareSession::note_deleted(const DeletedShares& deleted) {
+  if (ref_.group.starts_with(resend_group_prefix)) return;
+  const auto& logger = service_.options().logger;
+  const LogField fields[] = {{"group", ref_.group},
+                             {"topic", deleted.partition.topic},
+                             {"partition", std::int64_t{deleted.partition.partition}},
+                             {"offset", deleted.begin},
+                             {"end_offset", deleted.end}};
+  if (logger && logger->level() <= LogLevel::warn)
+    detail::guarded([&] { logger->log({LogLevel::warn, "share_records_deleted", fields}); });
+  const std::lock_guard lock(deleted_mutex_);
+  const auto known = std::ranges::find(deleted_, deleted.partition, &DeletedShares::partition);
+  if (known == deleted_.end()) return deleted_.push_back(deleted);
+  known->end = deleted.end;
+}
+
+std::vector<DeletedShares> ShareSession::take_deleted() {
+  const std::lock_guard lock(deleted_mutex_);
+  return std::exchange(deleted_, {});
 }
 
 void ShareSession::restrict_dead_letters(std::string topic) {

@@ -39,6 +39,13 @@ struct ShareFetched {
 // Only partitions with records or an error are listed. `error` is the coordinator's.
 using ShareFetchResult = Listing<ShareFetched>;
 
+// Offsets that were deleted although the group had not finished all of them.
+struct DeletedShares {
+  TopicPartition partition{};
+  std::int64_t begin = 0;
+  std::int64_t end = 0;
+};
+
 // Records never pass through the coordinator: a session asks it where to read, reads there, and has
 // it lock the records that are still available.
 //
@@ -60,6 +67,10 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
   void close(std::vector<ShareVerdicts> items, Done<ItemErrors> done);
   // Closes it because this node is stopping. Its records use up no delivery.
   void interrupt(Done<ItemErrors> done);
+
+  // What its fetches have passed since the last call, at most once for each partition. The broker
+  // logs it too.
+  std::vector<DeletedShares> take_deleted();
 
   // Fetches and acknowledgements also copy the dead letters of their partitions, in the background.
   // After this call, only to `topic`; if that is empty, to none.
@@ -88,8 +99,12 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
     bool is_behind = false;      // that position was a retry too
     std::int32_t read_bytes = FetchPartition().bytes_max;
   };
+  void note_deleted(const DeletedShares& deleted);
+
   std::mutex retries_mutex_;
   std::map<ShareId, Retries> retries_;
+  std::mutex deleted_mutex_;
+  std::vector<DeletedShares> deleted_;
 };
 
 }  // namespace varve::inline v0::stream

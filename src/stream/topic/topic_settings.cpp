@@ -48,6 +48,8 @@ constexpr Setting known_settings[] = {
      "The codec of stored batches. producer keeps the one that the client used."},
     {"compression.zstd.level", ConfigType::int32, "3", -131072, "", "compression.zstd.level",
      "The level at which the broker compresses with zstd.", 22},
+    {finished_jobs_setting, ConfigType::boolean, "false", 0, "", "",
+     "Delete what all of the topic's queues and groups have finished, unless it sets a retention."},
     {"delete.retention.ms", ConfigType::int64, "86400000", 0, "", "log.cleaner.delete.retention.ms",
      "How long compaction keeps a tombstone or a transaction marker."},
     {"errors.deadletterqueue.group.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
@@ -248,10 +250,8 @@ class EffectiveConfig {
 
 BatchRules resolve_rules(const EffectiveConfig& config, const TopicSettings& settings) {
   BatchRules rules;
-  const std::size_t fits =
-      settings.segment_bytes - TopicSettings::segment_overhead_bytes - BatchHeader::bytes;
-  rules.bytes_max = std::min(
-      {static_cast<std::size_t>(config.number("max.message.bytes")), fits, records_bytes_limit});
+  rules.bytes_max = std::min(static_cast<std::size_t>(config.number("max.message.bytes")),
+                             settings.batch_bytes_limit());
   rules.needs_keys = settings.compaction.has_value();
   rules.log_append_time = config.string("message.timestamp.type") == "LogAppendTime";
   const std::int64_t difference = config.number("message.timestamp.difference.max.ms");
@@ -302,6 +302,17 @@ Result<void> resolve_tiering(const EffectiveConfig& config, const BrokerOptions&
   return {};
 }
 
+void resolve_own_retention(const EffectiveConfig& config, TopicSettings& settings) {
+  const bool sets_bytes = config.is_own("retention.bytes");
+  const bool sets_age = config.is_own("retention.ms");
+  Retention own = settings.retention;
+  if (!sets_bytes) own.bytes = 0;
+  if (!sets_age) own.age = Millis(0);
+  if (own.bytes != 0 || own.age != Millis(0)) settings.own_retention = own;
+  settings.deletes_finished = config.flag(finished_jobs_setting) && !sets_bytes && !sets_age &&
+                              settings.deletes && !settings.compaction && !settings.tiered;
+}
+
 Result<void> resolve_quorum(const EffectiveConfig& config, std::uint32_t replicas,
                             TopicSettings& settings) {
   const std::int64_t own = config.number("write.quorum");
@@ -335,6 +346,9 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
   VARVE_TRY(check_config(broker.topic_defaults));
   VARVE_TRY(check_config(overrides));
   VARVE_TRY(check_config(own));
+  if (broker.topic_defaults.contains(finished_jobs_setting))
+    return Error(Errc::invalid_config,
+                 "delete.finished.jobs has no default; set it for each topic");
   const EffectiveConfig config(own, broker, &overrides);
   TopicSettings settings;
   const std::int64_t segment =
@@ -371,6 +385,7 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
     compaction.key_map_bytes = memory_share::compaction.of(broker);
   }
   VARVE_TRY(resolve_tiering(config, broker, settings));
+  resolve_own_retention(config, settings);
   settings.rules = resolve_rules(config, settings);
   settings.rules.uncompressed_bytes_max = broker.uncompressed_batch_bytes_max;
   return settings;

@@ -1,6 +1,7 @@
 // Topic settings: Kafka's names, their validation, and what they mean for a partition.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -26,6 +27,8 @@ struct TopicSettings {
   BatchRules rules{};
   bool deletes = true;  // cleanup.policy has "delete"
   Retention retention{};
+  std::optional<Retention> own_retention{};  // the limits of `retention` that the topic itself sets
+  bool deletes_finished = false;             // delete.finished.jobs is in effect
   std::optional<Compaction> compaction{};
   std::uint32_t segment_bytes = 0;
   Millis segment_age{0};
@@ -37,6 +40,12 @@ struct TopicSettings {
   std::uint32_t write_quorum = 1;
   std::uint32_t voters = 1;  // the other replicas are standbys
   std::optional<FlushLimits> write_caching{};
+
+  // The largest batch that fits a segment, whatever max.message.bytes says.
+  std::size_t batch_bytes_limit() const {
+    return std::min(segment_bytes - segment_overhead_bytes - BatchHeader::bytes,
+                    records_bytes_limit);
+  }
 };
 
 // The effective settings of a topic that sets `config` and keeps `replicas` copies. `overrides`
@@ -45,6 +54,8 @@ VARVE_EXPORT Result<TopicSettings> resolve_settings(const TopicConfig& config,
                                                     const BrokerOptions& broker,
                                                     std::uint32_t replicas = 1,
                                                     const TopicConfig& overrides = {});
+
+inline constexpr const char* finished_jobs_setting = "delete.finished.jobs";
 
 // The settings that ask for a write quorum.
 inline constexpr const char* quorum_settings[] = {"write.quorum", "min.insync.replicas"};

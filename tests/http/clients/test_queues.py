@@ -213,8 +213,8 @@ class Queues(QueueTest):
         self.produce(self.name + "-more", ["b"])
         wait_until(lambda: self.jobs() == [2, 0, 0, 0], "the new topics")
         self.assertEqual(sorted(self.varve("queue work NAME", "cat").split()), ["a", "b"])
-        self.call("DELETE", "/v1/groups/" + self.name, status=204)
-        self.varve("queue create NAME")
+        self.refused(409, "group_in_use", "DELETE", "/v1/groups/" + self.name)
+        self.assertIn("delete the queue first", self.varve("group delete NAME", status=3))
         self.assertIn(BACKOFF, self.varve("queue describe NAME"))
 
     def test_resent_letters_stay_resent(self):
@@ -224,6 +224,7 @@ class Queues(QueueTest):
         self.refused(409, "group_in_use", "DELETE", group)
         self.assertIn("delete the queue first", self.varve("group delete __resend.NAME", status=3))
         self.assertEqual(self.jobs(), [2, 0, 0, 0])
+        self.assertNotIn("__resend." + self.name, self.varve("group list"))
         self.call("DELETE", self.queue, status=204)
         self.call("DELETE", group, status=204)
 
@@ -248,7 +249,7 @@ class Queues(QueueTest):
         for words in ("create", "delete"):
             self.assertIn("is a consumer group", self.varve(f"queue {words} NAME", status=3))
 
-    def test_a_reset_keeps_the_type_that_the_settings_show(self):
+    def test_a_reset_keeps_a_queue(self):
         group = "/v1/groups/" + self.name
         self.varve("queue create NAME")
         self.produce(self.name, ["a", "b", "c"])
@@ -259,7 +260,6 @@ class Queues(QueueTest):
 
         for reset in (lambda: self.varve("group reset NAME --topic NAME --to 1"),
                       lambda: reset_over_http({"to": "offset", "offset": 1})):
-            self.call("DELETE", group, status=204)
             reset()
             self.assertEqual(self.varve("queue work NAME", "cat"), "b\nc\n")
         reset_over_http({"to": "shift", "shift": -1})
@@ -278,7 +278,9 @@ class Queues(QueueTest):
         step = self.call("POST", self.queue + "/resend", {"ends": step["ends"]})
         self.assertEqual((step["resent"], step["remaining"], self.jobs()), (1, 0, [1, 0, 0, 1]))
         records = self.page(self.name, partition=1)["records"]
-        self.assertEqual([{key: one[key] for key in job} for one in records], [job] * 4)
+        self.assertEqual([one["offset"] for one in records], [0, 1])
+        again = self.page(self.dead)["records"][-1]
+        self.assertEqual([again["key"], again["value"], again["headers"][0]], ["k", "v", *job["headers"]])
         self.assertEqual(self.audited()[-1],
                          ("resend_dead_letters",
                           f"from={self.dead} to={self.name} resent=1 skipped=0"))
@@ -296,14 +298,14 @@ class Queues(QueueTest):
         self.assertEqual(self.jobs(), [600, 0, 0, 0])
 
     def test_a_refused_letter_is_kept_unless_it_is_skipped(self):
-        self.with_dead_letters(["x" * 2000, "small"])
-        self.varve("topic alter NAME --config max.message.bytes=1000")
+        self.with_dead_letters(["x" * 9000, "small"])
+        self.varve("topic alter NAME --config segment.bytes=16384")
         self.create(self.name + "-other")
         self.add_letters(1, topic=self.name + "-other")
         for _ in range(6):  # more often than a job is delivered
             self.call("POST", self.queue + "/resend", status=400)
         self.assertEqual(self.jobs(), [1, 0, 0, 2])
-        self.varve("topic alter NAME --reset max.message.bytes")
+        self.varve("topic alter NAME --reset segment.bytes")
         self.assertIn("not from a topic that the queue", self.varve("queue resend NAME", status=3))
         self.assertEqual(self.varve("queue resend NAME --skip-refused"),
                          "resent 0 dead letters, skipped 1\n")
@@ -397,8 +399,11 @@ class Faults(QueueTest):
             self.server.kill()
             self.server.start()
         self.assertEqual(resend.wait(TIMEOUT), 0)
-        self.assertEqual(set(self.varve("consume NAME").split()), {str(i) for i in range(3000)})
         self.assertEqual(self.jobs()[3], 0)
+        self.server.stop()  # only a worker gets resent jobs from the broker
+        [log] = self.server.directory.glob(self.name + "-0.*")
+        stored = subprocess.check_output([os.environ["VARVE"], "read", log, "--json"], text=True)
+        self.assertEqual({one["value"] for one in json_lines(stored)}, {str(i) for i in range(3000)})
 
     def test_a_full_disk_loses_no_letter(self):
         self.with_dead_letters(["x" * 900000] * 3)

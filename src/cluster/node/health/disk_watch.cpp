@@ -7,6 +7,7 @@
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/disk_probe.hpp"
 #include "stream/base/event_tap.hpp"
+#include "stream/coordinator/replicated_coordinator.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -23,7 +24,24 @@ Result<void> allocate_probe(stream::Volume& volume) {
   return allocated;
 }
 
+// Whether the event is of the log of the metadata or of the coordinator.
+bool is_of_replicated_table(const LogEvent& event) {
+  const auto log = std::ranges::find(event.fields, "log", &LogField::name);
+  const auto* path =
+      log != event.fields.end() ? std::get_if<std::string_view>(&log->value) : nullptr;
+  if (path == nullptr) return false;
+  const std::string_view folder = path->substr(path->rfind('/') + 1);
+  return folder.starts_with(metadata_folder) ||
+         folder.starts_with(stream::ReplicatedCoordinator::folder);
+}
+
 }  // namespace
+
+// The events no_space.
+struct DiskWatch::Shortages {
+  std::atomic<std::uint64_t> count{0};
+  std::atomic<bool> stops_table{false};  // since the last test
+};
 
 struct DiskWatch::Test {
   bool writes = false;
@@ -34,12 +52,12 @@ struct DiskWatch::Test {
 };
 
 DiskWatch::DiskWatch(NodeCore& core, stream::Task on_change)
-    : core_(core),
-      on_change_(std::move(on_change)),
-      shortages_(std::make_shared<std::atomic<std::uint64_t>>(0)) {
+    : core_(core), on_change_(std::move(on_change)), shortages_(std::make_shared<Shortages>()) {
   core.broker.options.logger = std::make_shared<stream::EventTap>(
       core.broker.options.logger, [shortages = shortages_](const LogEvent& event) {
-        if (event.name == "no_space") ++*shortages;
+        if (event.name != "no_space") return;
+        if (is_of_replicated_table(event)) shortages->stops_table = true;
+        ++shortages->count;
       });
 }
 
@@ -56,7 +74,7 @@ void DiskWatch::tick(const Gossip& gossip) {
   const bool is_due = Clock::now() >= due_;
   if (is_due) list_kept_copies();
   const bool has_failed =
-      core_.broker.counters.storage_errors + *shortages_ != errors_ && !core_.disk_full;
+      core_.broker.counters.storage_errors + shortages_->count != errors_ && !core_.disk_full;
   if (!waiting_ && (is_due || has_failed)) begin_test();
 }
 
@@ -70,7 +88,7 @@ void DiskWatch::test_now(Done<Result<void>> done) {
 void DiskWatch::begin_test() {
   waiting_ = Micros(0);
   due_ = Clock::now() + std::chrono::seconds(1) - core_.tick() / 2;
-  const std::uint64_t errors = core_.broker.counters.storage_errors + *shortages_;
+  const std::uint64_t errors = core_.broker.counters.storage_errors + shortages_->count;
   const bool has_failed = std::exchange(errors_, errors) != errors && !core_.disk_full;
   // The test must not take the reserve.
   const bool suspect = (has_failed || out_of_space_) && core_.broker.disk->admits(probe_bytes);
@@ -146,8 +164,7 @@ Result<void> DiskWatch::check_space(bool suspect) const {
     result = allocate_probe(volume);
   }
   // The metadata must keep growing, or this node would not learn that a topic has been deleted.
-  if (!result && result.error() == varve::Errc::no_space)
-    (void)core_.broker.reserve.release(volume);
+  if (shortages_->stops_table.exchange(false)) (void)core_.broker.reserve.release(volume);
   return result;
 }
 

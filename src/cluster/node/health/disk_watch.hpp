@@ -33,6 +33,7 @@ class DiskWatch {
 
  private:
   struct Test;
+  struct Shortages;
 
   void begin_test();
   Result<void> check_space(bool suspect) const;
@@ -42,9 +43,8 @@ class DiskWatch {
 
   NodeCore& core_;
   const stream::Task on_change_;
-  // The events no_space so far. The logger may outlive this object.
-  const std::shared_ptr<std::atomic<std::uint64_t>> shortages_;
-  std::vector<Done<Result<void>>> waiters_;  // for the next test
+  const std::shared_ptr<Shortages> shortages_;  // the logger may outlive this object
+  std::vector<Done<Result<void>>> waiters_;     // for the next test
   Clock::time_point due_{};
   bool is_listing_ = false;
 
