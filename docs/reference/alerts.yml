@@ -20,6 +20,30 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full or failing"
+      # The available space is 0 if it is unknown, and on a full disk, which is a finding.
+      - alert: VarveDiskSpaceLow
+        expr: |
+          varve_broker_disk_available_bytes > 0 and (
+            varve_broker_disk_available_bytes < ignoring (kind) varve_hold_bytes{kind="retention"} / 4
+            or predict_linear(varve_broker_disk_available_bytes[1h], 6 * 3600) < 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space; run varve disk"
+      - alert: VarveHoldLarge
+        expr: |
+          varve_hold_bytes{kind!~"retention|archived"}
+            > ignoring (kind) group_left () (varve_broker_disk_available_bytes > 0) / 3
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A hold of the kind {{ $labels.kind }} keeps much of the disk of {{ $labels.instance }}; run varve disk"
+      - alert: VarveHoldOld
+        expr: varve_hold_age_seconds{kind!~"retention|archived"} > 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A hold of the kind {{ $labels.kind }} on {{ $labels.instance }} is over a week old; run varve disk"
       - alert: VarveRecordsDamaged
         expr: varve_broker_partitions_damaged > 0
         labels: {severity: critical}

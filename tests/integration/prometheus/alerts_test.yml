@@ -2,6 +2,29 @@ rule_files: [../../../docs/reference/alerts.yml]
 tests:
   - interval: 1m
     input_series:
+      - {series: 'varve_broker_disk_available_bytes{instance="roomy"}', values: 9000+0x30}
+      - {series: 'varve_hold_bytes{instance="roomy",kind="retention"}', values: 9000+0x30}
+      - {series: 'varve_hold_bytes{instance="roomy",kind="queue"}', values: 10+0x30}
+      - {series: 'varve_hold_age_seconds{instance="roomy",kind="retention"}', values: 900000+60x30}
+      - {series: 'varve_broker_disk_available_bytes{instance="unknown"}', values: 0+0x30}
+      - {series: 'varve_hold_bytes{instance="unknown",kind="retention"}', values: 9000+0x30}
+      - {series: 'varve_hold_bytes{instance="unknown",kind="queue"}', values: 10+0x30}
+      - {series: 'varve_broker_disk_available_bytes{instance="low"}', values: 1000+0x30}
+      - {series: 'varve_hold_bytes{instance="low",kind="retention"}', values: 9000+0x30}
+      - {series: 'varve_broker_disk_available_bytes{instance="filling"}', values: 9000-100x30}
+      - {series: 'varve_broker_disk_available_bytes{instance="held"}', values: 9000+0x30}
+      - {series: 'varve_hold_bytes{instance="held",kind="queue"}', values: 4000+0x30}
+      - {series: 'varve_hold_age_seconds{instance="held",kind="queue"}', values: 900000+60x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="VarveDiskSpaceLow",instance="low"}', value: 1}
+          - {labels: '{alertname="VarveDiskSpaceLow",instance="filling"}', value: 1}
+          - {labels: '{alertname="VarveHoldLarge",instance="held"}', value: 1}
+          - {labels: '{alertname="VarveHoldOld",instance="held"}', value: 1}
+  - interval: 1m
+    input_series:
       - {series: 'varve_health_findings{job="a",check="store-hung",severity="warning"}', values: 1+0x10}
       - {series: 'varve_health_findings{job="a",check="disk-full",severity="error"}', values: 1+0x10}
       - {series: 'varve_health_findings{job="a",check="disk-hung",severity="error"}', values: 1+0x10}
