@@ -3,6 +3,9 @@
 import json
 import re
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
 from typing import Any
 
 from access_suite import ADMIN, SECURED
@@ -10,7 +13,7 @@ from common import LISTENERS, GatewayTest, basic
 from confluent_kafka import Consumer
 from varve_cluster import FAST_ELECTIONS, Cluster, json_lines, varve
 from varve_grpc import Client
-from varve_server import Server, wait_until
+from varve_server import TIMEOUT, Server, wait_until
 
 SETTINGS = {**LISTENERS, **SECURED, "grpc.listen": "127.0.0.1:0"}
 Report = dict[str, Any]
@@ -43,8 +46,9 @@ class Reports(GatewayTest):
     user = "admin"
 
     def command(self, words: str, check: bool = True) -> Any:
-        password = self.server.root / "password"
-        password.write_text(self.user + " secret")
+        password = self.server.root / self.user
+        if not password.exists():
+            password.write_text(self.user + " secret")
         return varve(*words.split(), "-b", self.server.address, "--user", self.user,
                      "--password-file", password, check=check)
 
@@ -57,12 +61,14 @@ class Reports(GatewayTest):
     def metrics(self) -> dict[str, int]:
         """Of the series that several nodes have, the greatest."""
         found: dict[str, int] = {}
-        first = self.server
-        for self.server in self.servers:
-            page = self.call("GET", "/metrics").decode()
+        for server in self.servers:
+            with closing(HTTPConnection(server.addresses["http"], timeout=TIMEOUT)) as scraper:
+                scraper.request("GET", "/metrics", headers=ADMIN)
+                response = scraper.getresponse()
+                page = response.read().decode()
+            self.assertEqual(response.status, 200, page)
             for name, value in re.findall(r"^varve_(\S+) (\d+)$", page, re.M):
                 found[name] = max(found.get(name, 0), int(value))
-        self.server = first
         return found
 
     def compare_topic(self, name: str) -> Report:
@@ -115,8 +121,8 @@ class Reports(GatewayTest):
             labels = f'{{group="{name}",topic="{topic}",partition="{index}"}}'
             self.assertEqual(metrics.get("group_partition_lag_records" + labels), lag)
         if len(topics) == 1 and not shown.get("has_hidden_topics"):
-            self.assertEqual(metrics.get(f'group_lag_records{{group="{name}",topic="{topics[0]}"}}'),
-                             shown["lag"])
+            labels = f'{{group="{name}",topic="{topics[0]}"}}'
+            self.assertEqual(metrics.get("group_lag_records" + labels), shown["lag"])
         return {**pick(shown, GROUP), "topics": topics, "lags": [row[3] for row in rows],
                 "text": json.dumps([shown, web, listed])}
 
@@ -216,9 +222,14 @@ class Reports(GatewayTest):
 
     def in_an_outage(self) -> None:
         self.servers.pop().kill()
-        self.expect("topic", "split", leader=[1, None], end_offset=[3, None], records=3)
-        self.expect("group", "level", lag=None, lags=[0, None], partitions_offline=1)
-        self.assertIn("lag    2+\n", self.command("group describe behind").stdout)
+        with ThreadPoolExecutor() as pool:  # each request waits for the missing leader
+            topic = pool.submit(self.expect, "topic", "split", leader=[1, None],
+                                end_offset=[3, None], records=3)
+            partial = pool.submit(self.command, "group describe behind --timeout 60s")
+            self.expect("group", "level", lag=None, lags=[0, None], partitions_offline=1)
+            topic.result()
+        self.assertIn("lag    2+\n", partial.result().stdout)
+        self.command("group delete behind level")  # so that scrapes no longer wait
 
     def while_replicas_move(self) -> None:
         """The moves last, because they need the node that is down."""
