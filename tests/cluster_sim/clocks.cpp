@@ -67,7 +67,7 @@ void jump_under_plain_log(simos::Host& host) {
   };
   const auto jumps = std::make_shared<Jumps>();
   Options options;
-  options.retention.age = 24h;
+  options.retention.age = 2h;
   options.logger = jumps;
   Log log = Log::open(make_memory_storage(), options).value();
   (void)log.append({.value = bytes("a")}).value();
@@ -76,7 +76,10 @@ void jump_under_plain_log(simos::Host& host) {
   scheduler().sleep(59min);
   require_of_clocks(log.start_offset() == Offset{0}, "a log has deleted after a jump");
   require_of_clocks(jumps->seen == 1, "a log has not warned once");
-  scheduler().sleep(2min);
+  scheduler().sleep(59min);
+  require_of_clocks(log.start_offset() == Offset{0},
+                    "a log has counted a jump as its records' age");
+  scheduler().sleep(4min);
   require_of_clocks(log.start_offset() == Offset{1}, "a log's retention has not resumed");
 }
 

@@ -20,7 +20,10 @@ namespace {
 
 struct Warnings final : varve::Logger {
   varve::LogLevel level() const noexcept override { return varve::LogLevel::warn; }
-  void log(const varve::LogEvent& event) override { std::cout << event.name << std::endl; }
+  void log(const varve::LogEvent& event) override {
+    // That one depends on the machine.
+    if (event.name != "unsafe_file_system") std::cout << event.name << std::endl;
+  }
 };
 
 void install(const std::string& reporter) {

@@ -37,13 +37,13 @@ class BackwardReader {
       return reset();
     }
     if (fails_with(next, Errc::offset_out_of_range, {"are gone"})) {
-      REQUIRE(top_ < expected.start_max);
+      // It has also passed the gap that compaction left below the last record that it returned.
+      REQUIRE((top_ < expected.start_max || expected.compacts));
+      require_superseded(expected, 0);
       return reset();
     }
     const std::optional<RecordView> record = next.value();
-    for (std::uint64_t passed = std::max(record ? record->offset.value + 1 : 0, expected.start_max);
-         passed < top_; ++passed)
-      if (!is_superseded(expected, passed)) FAIL("lost record: " << passed);
+    require_superseded(expected, record ? record->offset.value + 1 : 0);
     if (!record) return reset();
     REQUIRE(record->offset.value < top_);
     top_ = record->offset.value;
@@ -51,6 +51,12 @@ class BackwardReader {
     if (top_ >= expected.start_min || expected.records.contains(top_))
       REQUIRE(same(expected.records.at(top_), *record));
     REQUIRE(reader_->next_offset().value == top_);
+  }
+
+  // Of the records that the log has from `from` up to the top.
+  void require_superseded(const ExpectedLog& expected, std::uint64_t from) const {
+    for (std::uint64_t passed = std::max(from, expected.start_max); passed < top_; ++passed)
+      if (!is_superseded(expected, passed)) FAIL("lost record: " << passed);
   }
 
   static bool is_superseded(const ExpectedLog& expected, std::uint64_t offset) {

@@ -156,12 +156,14 @@ TEST_CASE("event loop: one thread drives two members through a rebalance") {
   }));
 }
 
-TEST_CASE("event loop: a consumer continues at the start after its records were deleted") {
+TEST_CASE("event loop: a consumer passes deleted records only after a seek") {
   Rig rig;
   rig.create();
   Consumer consumer = rig.broker->consumer({"t"}).value();
   for (const char* value : {"a", "b"}) rig.produce(batch_of({value}));
   rig.ask(DeleteRecords{TopicPartition{"t", 0}, std::int64_t{1}});
+  CHECK(comes_true([&] { return code_of(consumer.try_next()) == Errc::offset_out_of_range; }));
+  for (const auto& point : consumer.resume_points()) consumer.seek(point).value();
   CHECK(follow(consumer, 1) == Strings{"b"});
 }
 

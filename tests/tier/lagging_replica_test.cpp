@@ -210,7 +210,8 @@ TEST_CASE("lagging replica: a rebuild on a running node keeps it if objects are 
   await_reset(site);
   site.await_collection(3);
   CHECK(site.events("replica_discarded") == 1);
-  CHECK(site.events("replica_kept") == (lost ? 1 : 0));
+  // The event follows the renaming.
+  CHECK(comes_true([&] { return site.events("replica_kept") == (lost ? 1 : 0); }));
 }
 
 TEST_CASE("lagging replica: with old metadata it is kept if the topic is tiered now", "[tier]") {
