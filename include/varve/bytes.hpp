@@ -113,7 +113,8 @@ Bytes bytes_of(T& from) {
 // - a string, a string_view, a C string, or whatever else converts to std::string_view;
 // - Bytes, or a vector, array or span of std::byte, char, char8_t or 8-bit integers;
 // - a literal, without its terminator;
-// - another array of const char: whole, or without the terminator if it is exactly one C string.
+// - another array of const char: whole, but without a final null character if that is its only
+//   one, or if the array is a static constant, which cannot be told from a literal.
 //
 // An array of char that is not const does not compile, because it may be a packet or a buffer with a
 // C string. Pass std::span(array) for the first, and std::string_view(array) for the second.

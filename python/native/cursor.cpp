@@ -95,7 +95,7 @@ void Cursor::wait(std::chrono::milliseconds slice) {
   const Offset at = offset();
   lock.unlock();
   // The next call of this function reports an error, unless a seek has overtaken it.
-  without_gil([&] { (void)log->reader(at, {.visible = kind_.visible}).wait(slice); });
+  without_gil([&] { (void)detail::wait_to_read(*log, at, {.visible = kind_.visible}, slice); });
 }
 
 Ref Cursor::take_within(const Deadline& deadline) {

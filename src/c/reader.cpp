@@ -15,6 +15,7 @@
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
 #include "varve/detail/base/deadline.hpp"
+#include "varve/detail/base/log_handle.hpp"
 
 struct varve_reader {  // NOLINT(readability-identifier-naming): c.h names it
   varve::Reader reader;
@@ -208,8 +209,9 @@ VARVE_C_EXPORT int varve_wait_readable(const varve_log* log, uint64_t offset, ui
   return c::shielded([&]() -> int {
     const auto visible = c::visible_of(flags);
     if (!visible) return c::fail(visible.error());
-    const auto ready = log->log.reader({offset}, {.visible = *visible})
-                           .wait(timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
+    const auto ready = varve::detail::wait_to_read(
+        log->log, {offset}, {.visible = *visible},
+        timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
     if (!ready.has_value()) return c::fail(ready.error());
     return *ready ? VARVE_OK : VARVE_END;
   });

@@ -97,6 +97,49 @@ TEST_CASE("point read: waits for the sync of its record", "[log][acknowledged]")
   CHECK(queue.writer.durable_offset() == Offset{2});
 }
 
+TEST_CASE("reader: a new one reaches the end that its caller has learnt", "[log][acknowledged]") {
+  const bool newest_first = GENERATE(false, true);
+  Queue queue;
+  Log& log = queue.writer;
+  REQUIRE(log.append_async({.value = bytes("second")}, {}, {}));
+  CHECK(read_values(log, {0}, {.until = Offset{1}}).size() == 1);
+  Offset end;
+  SECTION("from end_offset") { end = log.end_offset(); }
+  SECTION("from high_watermark") { end = log.high_watermark(); }
+  SECTION("from an append") { end = log.append("third", {.ack = Ack::os}).value() + 1; }
+  if (newest_first) {
+    Reader newest = log.reader(offset_max, {.newest_first = true});
+    REQUIRE(newest.advance());
+    CHECK(newest.record().offset + 1 == end);
+  } else {
+    CHECK(read_values(log, {0}).size() == end.value);
+  }
+  CHECK(log.durable_offset() >= Offset{2});
+}
+
+TEST_CASE("reader: conditional appends lose no update of other threads", "[log][acknowledged]") {
+  const TempDir dir;
+  Log log = Log::open(dir.path() / "counter").value();
+  REQUIRE(log.append("0"));
+  const auto count = [&] {
+    int last = 0;
+    for (const RecordView& record : log.reader({}))
+      last = std::stoi(std::string(text(*record.value)));
+    return last;
+  };
+  const auto add_ten = [&] {
+    for (int added = 0; added < 10;) {
+      const Offset end = log.end_offset();
+      if (log.append(std::to_string(count() + 1), {.expected_end = end})) ++added;
+    }
+  };
+  std::future<void> others[] = {std::async(std::launch::async, add_ten),
+                                std::async(std::launch::async, add_ten)};
+  add_ten();
+  for (std::future<void>& other : others) other.get();
+  CHECK(count() == 30);
+}
+
 TEST_CASE("reader: gets what a killed writer has left on a read-only file system",
           "[log][acknowledged]") {
   Queue queue;

@@ -172,6 +172,14 @@ void Log::close_idle_files() noexcept {
 
 Reader Log::reader(Offset from, ReadOptions options) const {
   impl_->show_queued();
+  const detail::LogCore& core = *impl_->core;
+  if (options.visible == Visible::acknowledged && !core.replicated && impl_->here()) {
+    const Offset first = options.newest_first ? Offset{0} : from;
+    const Offset end = std::min({options.newest_first ? from : options.until.value_or(offset_max),
+                                 Offset{impl_->told_end.load()}, Offset{core.marks.end.load()}});
+    // The reader reports a failed or closed log. A callback may run inside that very sync.
+    if (first < end && !impl_->in_callback()) (void)detail::await_acknowledged(*this, end - 1);
+  }
   return impl_->reader(from, options);
 }
 
@@ -183,6 +191,13 @@ Reader detail::reader_ignoring_close(const Log& log, Offset from, const ReadOpti
   LogImpl& impl = LogAccess::impl(log);
   impl.show_queued();
   return impl.reader(from, options, /*ignores_close=*/true);
+}
+
+Result<bool> detail::wait_to_read(const Log& log, Offset from, const ReadOptions& options,
+                                  std::chrono::milliseconds timeout) {
+  LogImpl& impl = LogAccess::impl(log);
+  impl.show_queued();
+  return impl.reader(from, options).wait(timeout);
 }
 
 Result<void> detail::check_here(const Log& log) { return LogAccess::impl(log).core->check_here(); }
@@ -206,9 +221,9 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
   VARVE_TRY_ASSIGN(auto kept, impl_->pin_for_subscriber(from, options, /*restores=*/false));
   detail::refresh(*impl_->core);
   VARVE_TRY(impl_->check_in_range(from));
-  auto subscription =
-      std::make_unique<Subscription::Impl>(impl_->core, reader(from, {.visible = options.visible}),
-                                           std::move(handler), options, std::move(kept));
+  auto subscription = std::make_unique<Subscription::Impl>(
+      impl_->core, impl_->reader(from, {.visible = options.visible}), std::move(handler), options,
+      std::move(kept));
   VARVE_TRY(subscription->start());
   return Subscription(std::move(subscription));
 }
@@ -228,8 +243,9 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
   const auto in_range = impl_->check_in_range(from);
   if (!in_range && (from.value >= core->marks.start.load() || !core->checkpoint.get()))
     return in_range.error();
-  auto subscription = std::make_unique<Subscription::Impl>(
-      core, reader(from, {.visible = options.visible}), std::move(apply), options, std::move(kept));
+  auto subscription =
+      std::make_unique<Subscription::Impl>(core, impl_->reader(from, {.visible = options.visible}),
+                                           std::move(apply), options, std::move(kept));
   subscription->restore_with(std::move(restore));
   VARVE_TRY(subscription->start());
   return Subscription(std::move(subscription));
@@ -256,7 +272,7 @@ Offset Log::start_offset() const noexcept {
 Offset Log::end_offset() const noexcept {
   impl_->show_queued();
   detail::refresh(*impl_->core);
-  return {impl_->core->visible_end(Visible::appended)};
+  return impl_->tell({impl_->core->visible_end(Visible::appended)});
 }
 
 Offset Log::durable_offset() const noexcept {
@@ -267,7 +283,7 @@ Offset Log::durable_offset() const noexcept {
 Offset Log::high_watermark() const noexcept {
   impl_->show_queued();
   detail::refresh(*impl_->core);
-  return {impl_->core->visible_end(Visible::committed)};
+  return impl_->tell({impl_->core->visible_end(Visible::committed)});
 }
 
 Epoch Log::epoch() const noexcept {

@@ -78,14 +78,16 @@ Result<Offset> Log::append_record(const Record& record, AppendOptions options) {
     const auto joined = log.appender->try_join(record, offset);
     if (!joined.has_value()) [[unlikely]]
       return detail::first_offset_of(log.settle_failed(joined.error(), {&record, 1}, options));
-    if (*joined) return offset;
+    if (*joined) return log.tell(offset + 1) - 1;
   }
   return detail::first_offset_of(append(std::span(&record, 1), options));
 }
 
 Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
   VARVE_TRY(impl_->await_queued());
-  return impl_->append(records, options);
+  auto range = impl_->append(records, options);
+  if (range) impl_->tell(range->end);
+  return range;
 }
 
 Result<void> Log::Impl::await_room(std::span<const Record> records,

@@ -179,6 +179,17 @@ struct Log::Impl {
     return await_queued(needed, visible);
   }
 
+  // The greatest end that a caller has learnt while an append below it waited for its sync. A new
+  // reader waits for it, or its scan would end below what the caller knows to exist.
+  std::atomic<std::uint64_t> told_end{0};
+  Offset tell(Offset end) noexcept {
+    if (core->marks.held.load(std::memory_order_acquire) >= end.value) [[likely]]
+      return end;
+    for (std::uint64_t told = told_end.load(); told < end.value;)
+      if (told_end.compare_exchange_weak(told, end.value)) break;
+    return end;
+  }
+
   // Whether something may begin at that offset.
   Result<void> check_in_range(Offset from) const {
     const std::uint64_t start = core->marks.start.load(std::memory_order_acquire);
@@ -274,6 +285,9 @@ struct LogAccess {
   Impl& log;
 };
 using LogImpl = LogAccess::Impl;
+
+// Waits for a few seconds at most until Visible::acknowledged shows the record at `offset`.
+Result<void> await_acknowledged(const Log& log, Offset offset);
 }  // namespace detail
 
 }  // namespace varve::inline v0

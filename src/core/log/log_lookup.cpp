@@ -197,9 +197,11 @@ Result<Offset> search_beside_writer(LogCore& core, const Search& search) {
   }
 }
 
-// A caller may know the offset from end_offset(), and must not fail because a sync is running.
-Result<void> await_acknowledged(const Log& log, const LogCore& core, Offset offset) {
+}  // namespace
+
+Result<void> await_acknowledged(const Log& log, Offset offset) {
   constexpr std::chrono::seconds patience{3};
+  const LogCore& core = *LogAccess::impl(log).core;
   if (offset.value < core.visible_end(Visible::acknowledged)) return {};
   // With Background::manual, nobody else may sync what append_async() has queued.
   auto synced = core.refresher ? log.wait(offset, patience) : log.wait(offset, Ack::disk, patience);
@@ -208,7 +210,6 @@ Result<void> await_acknowledged(const Log& log, const LogCore& core, Offset offs
                                     " still waits for its sync");
 }
 
-}  // namespace
 }  // namespace detail
 
 Result<Offset> Log::find(Timestamp time) const {
@@ -238,7 +239,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +
                   std::to_string(held.end.value) + ")");
-  VARVE_TRY(detail::await_acknowledged(*this, *impl_->core, offset));
+  VARVE_TRY(detail::await_acknowledged(*this, offset));
   Reader cursor = reader(offset, {.until = offset + 1});
   std::optional<OwnedRecord> record;
   // The second advance() reports a disk failure during the copy.

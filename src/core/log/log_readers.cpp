@@ -64,7 +64,7 @@ Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions&
     if (log.follower) VARVE_TRY(log.follower->refresh_structure());
     VARVE_TRY(detail::check_has_positions(log));
     // Before the position is read, so that the Reader notices every later truncation.
-    Reader opened = reader({}, {.visible = options.visible});
+    Reader opened = log.reader({}, {.visible = options.visible});
     VARVE_TRY_ASSIGN(detail::OpenedPosition found, log.replica
                                                        ? log.replica->open_position(name, options)
                                                        : log.open_local_position(name, options));

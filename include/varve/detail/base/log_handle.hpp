@@ -1,6 +1,8 @@
 // For bindings and modules whose own handles may outlast the closing of a Log.
 #pragma once
 
+#include <chrono>
+
 #include "varve/export.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
@@ -21,6 +23,10 @@ VARVE_EXPORT Result<void> check_open(const Log& log);
 // Like Log::reader, for a caller that learns by other means that the log was closed. The Reader
 // returns what the log had, and never Errc::closed for that reason.
 VARVE_EXPORT Reader reader_ignoring_close(const Log& log, Offset from, const ReadOptions& options);
+
+// Reader::wait without a reader. Unlike Log::reader, it never waits beyond `timeout`.
+VARVE_EXPORT Result<bool> wait_to_read(const Log& log, Offset from, const ReadOptions& options,
+                                       std::chrono::milliseconds timeout);
 
 }  // namespace detail
 }  // namespace varve::inline v0
