@@ -20,8 +20,8 @@ const OPERATIONS = {
   'transactional-id': ['write', 'describe'],
 };
 
-/** @param {Acl[]} acls */
-const howMany = (acls) => (acls.length === 1 ? '1 ACL' : `${count(acls.length)} ACLs`);
+/** @param {number} acls */
+const howMany = (acls) => (acls === 1 ? '1 ACL' : `${count(acls)} ACLs`);
 
 /** @param {Acl} acl */
 function resourceText({ resource, name, pattern }) {
@@ -45,7 +45,7 @@ export function createAcls(principal, changed) {
   const resource = select('resource',
     [['topic', 'Topic'], ['group', 'Consumer group'], ['cluster', 'Cluster'], ['transactional-id', 'Transactional id']]);
   const name = h('input', { name: 'name', required: '', autocomplete: 'off' });
-  const pattern = select('pattern', [['literal', 'Exactly this name'], ['prefix', 'Names that start with it']]);
+  const pattern = select('pattern', [['literal', 'Exactly this name'], ['prefix', 'Prefix: names that start with it']]);
   const operations = h('fieldset', { class: 'choices' });
   const adapt = () => {
     for (const field of [name, pattern]) {
@@ -71,7 +71,9 @@ export function createAcls(principal, changed) {
     if (!acls.length) throw new Error('Choose at least one operation.');
     const apply = async () => {
       const reply = await request('v1/acls', { method: 'POST', body: { acls } });
-      changed(`Created ${howMany(acls)}.`, reply.warnings);
+      const existing = acls.length - reply.created;
+      changed((reply.created ? `Created ${howMany(reply.created)}.` : 'Nothing was created.')
+        + (existing ? ` ${howMany(existing)} existed already.` : ''), reply.warnings);
     };
     if (common.permission === 'allow') return apply();
     const warning = h('div', {}, `A deny overrides every allow. It applies to ${common.principal} at once.`);
@@ -83,14 +85,14 @@ export function createAcls(principal, changed) {
 function deleteAcls(filter, acls, self, changed) {
   // URLSearchParams would write a space as '+', which is ambiguous in a name.
   const query = Object.entries(filter).map(([key, value]) => `${key}=${encodeURIComponent(value)}`).join('&');
-  confirmAction(`Delete ${howMany(acls)} of ${filter.principal}`, {
+  confirmAction(`Delete ${howMany(acls.length)} of ${filter.principal}`, {
     content: [...someRules(acls),
       'operation' in filter ? '' : h('div', {}, 'This includes its ACLs that were created since this list was loaded.'),
       [self, 'User:*'].includes(filter.principal) ? h('div', { class: 'alert' }, 'This can change your own access.') : ''],
     action: 'Delete',
     async apply() {
       const reply = await request(`v1/acls?${query}`, { method: 'DELETE' });
-      changed(`Deleted ${howMany(reply.acls)}.`, reply.warnings);
+      changed(`Deleted ${howMany(reply.acls.length)}.`, reply.warnings);
     },
   });
 }

@@ -3,15 +3,18 @@ import { parseExact } from './record_json.js';
 
 /**
  * @typedef {string | {base64: string} | null} Data
+ * @typedef {number | null} Sum Of the partitions that are known. It is null if that says nothing.
  * @typedef {{name: string, id: string, partition_count: number, partitions_offline: number,
- *   size_bytes: number,
- *   record_count: number, records_in: number, bytes_in: number, bytes_out: number,
+ *   size_bytes: Sum, record_count: Sum,
+ *   records_in: Sum, bytes_in: Sum, bytes_out: Sum, traffic_id: string | null,
  *   replicas: number, write_quorum: number, read_quorum: number,
- *   partitions_under_replicated: number, partitions_damaged: number, archived_bytes?: number,
+ *   partitions_under_replicated: number, partitions_damaged: number, partitions_moving?: number,
+ *   archived_bytes?: Sum,
  *   compacted: boolean, held_back?: number, retention_ms?: number, retention_bytes?: number}} Topic
- * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
+ * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number | null,
  *   leader: number | null, replicas: {node: number, in_sync: boolean, lag: number | null}[],
- *   error?: string, damage?: string[], archived_bytes?: number, held_back?: number}} Partition
+ *   error?: string, damage?: string[], archived_bytes?: number | null, held_back?: number,
+ *   adding?: number[], removing?: number[]}} Partition
  * @typedef {{name: string, value: string, default_value: string, is_default: boolean,
  *   help: string}} Setting
  * @typedef {{changes: {name: string, old_value: string, value: string}[], warnings: string[],
@@ -21,12 +24,12 @@ import { parseExact } from './record_json.js';
  *   headers: {name: Data, value: Data}[], truncated?: true}} LogRecord
  * @typedef {{records: LogRecord[], next_offset: number, start_offset: number,
  *   end_offset: number}} RecordPage
- * @typedef {{name: string, state: string, member_count: number, lag: number, held_back?: number,
- *   partitions_offline?: number, type?: 'share'}} Group
+ * @typedef {{name: string, state: string, member_count: number, lag: Sum, held_back?: number,
+ *   partitions_offline?: number, has_hidden_topics?: true, type?: 'share'}} Group
  * @typedef {{id: string, client_id: string, host: string,
  *   assignment: {topic: string, partition: number}[]}} Member
  * @typedef {{topic: string, partition: number, offset: number, end_offset: number,
- *   lag: number, held_back?: number}} GroupOffset `offset` is -1 before the first commit.
+ *   lag: number | null, held_back?: number}} GroupOffset `offset` is -1 before the first commit.
  * @typedef {Group & {members: Member[], offsets: GroupOffset[], revision: string}} GroupDetail
  * @typedef {{topic: string, partition: number, old_offset: number | null, offset: number,
  *   start_offset: number, end_offset: number}} PartitionReset
@@ -55,22 +58,40 @@ export const PREVIEW_BYTES = 8192;
 /** @param {string} name */
 export const topicPath = (name) => `v1/topics/${encodeURIComponent(name)}`;
 
+/**
+ * A route of this very topic. The server refuses it once another topic has the name.
+ * @type {(topic: {name: string, id: string}, route?: string) => string}
+ */
+export const exactTopicPath = ({ name, id }, route = '') => `${topicPath(name)}${route}?topic_id=${id}`;
+
 /** @param {string} name */
 export const groupPath = (name) => `v1/groups/${encodeURIComponent(name)}`;
 
 /** @param {string} name */
 export const queuePath = (name) => `v1/queues/${encodeURIComponent(name)}`;
 
-// A server that hangs must not leave old figures on a page as if they were current.
+// A read that hangs is tried again.
 const READ_TIMEOUT_MS = 30_000;
 const UNKNOWN_OUTCOME = 'Unknown outcome: the server did not reply. Check whether the change was made before you repeat it.';
 
+/** @typedef {{code?: string, message: string, field?: string, remedy?: string}} ApiError */
+
+/**
+ * The message without its remedy, which tells programs what parameters to send.
+ * @param {ApiError} error
+ */
+export function messageOf({ message, field, remedy }) {
+  const cause = remedy ? message.slice(0, -`; ${remedy}`.length) : message;
+  return field === 'topic_id' ? `${cause}; reload the page to see the new one` : cause;
+}
+
 /** The server's refusal of a request. */
 export class Refusal extends Error {
-  /** @param {{code: string, message: string}} error */
-  constructor({ code, message }) {
-    super(message);
-    this.code = code;
+  /** @param {ApiError} error */
+  constructor(error) {
+    super(messageOf(error));
+    this.code = error.code;
+    this.field = error.field;
   }
 }
 

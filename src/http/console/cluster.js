@@ -30,7 +30,7 @@ function nodeStatus(node) {
 }
 
 /** @type {(adding: string, removing: string) => string} */
-const moves = (adding, removing) =>
+export const moves = (adding, removing) =>
   [adding && `adding ${adding}`, removing && `removing ${removing}`].filter(Boolean).join(', ');
 
 /** @param {ClusterNode} node */

@@ -1,8 +1,10 @@
 // The forms that change something: create a topic, delete one, and produce a record.
-import { listQueues, request, topicPath } from './api.js';
+import { exactTopicPath, listQueues, request } from './api.js';
 import { h, select, stack, warning } from './dom.js';
 import { openForm } from './form.js';
 import { settingValue } from './units.js';
+
+/** @typedef {import('./api.js').Topic} Topic */
 
 /**
  * Lines of name=value or name: value. A name such as ce:type may have a colon too.
@@ -39,14 +41,15 @@ const queueWarnings = (topic, queues) => queues.flatMap(({ name, topics, dead_le
   ...(letters === topic ? [warning(`The queue ${name} keeps its dead letters here. They are deleted too.`)] : []),
 ]);
 
-/** @param {string} topic */
-export async function deleteTopic(topic) {
+/** @param {Topic} doomed */
+export async function deleteTopic(doomed) {
+  const topic = doomed.name;
   // It can be confirmed once the queues that use the topic are shown.
   const name = h('input', { name: 'name', required: '', autocomplete: 'off', disabled: '' });
   const users = stack(h('div', { class: 'muted' }, 'Looking for queues that use this topic…'));
   openForm(`Delete ${topic}`, 'Delete', { 'This deletes all of its records. Type the name of the topic to confirm.': name }, async (values) => {
     if (values.name?.trim() !== topic) throw new Error(`Type ${topic} to confirm.`);
-    await request(topicPath(topic), { method: 'DELETE' });
+    await request(exactTopicPath(doomed), { method: 'DELETE' });
     location.hash = '#/topics';
   }, users);
   users.replaceChildren(...await listQueues(Infinity).then(({ queues }) => queueWarnings(topic, queues),
@@ -57,7 +60,7 @@ export async function deleteTopic(topic) {
 
 /**
  * Produces what was typed into the form, and returns where it is stored.
- * @type {(topic: string, values: Record<string, string>) => Promise<{partition: number, offset: number}>}
+ * @type {(topic: Topic, values: Record<string, string>) => Promise<{partition: number, offset: number}>}
  */
 export async function sendRecord(topic, { partition, key, value, headers }) {
   const body = {
@@ -65,8 +68,7 @@ export async function sendRecord(topic, { partition, key, value, headers }) {
     value: value.replaceAll('\r\n', '\n'),
     headers: parsePairs(headers, 'Headers'),
   };
-  const query = partition && `?partition=${partition}`;
-  return (await request(`${topicPath(topic)}/records${query}`, { method: 'POST', body })).records[0];
+  return (await request(`${exactTopicPath(topic, '/records')}&partition=${partition}`, { method: 'POST', body })).records[0];
 }
 
 /**
@@ -81,5 +83,5 @@ export function produceRecord(topic, produced) {
     Value: h('textarea', { name: 'value', rows: '7', placeholder: '{"status": "paid"}' }),
     'Headers, one per line (optional)':
       h('textarea', { name: 'headers', rows: '2', placeholder: 'source=console' }),
-  }, async (values) => produced(await sendRecord(topic.name, values)));
+  }, async (values) => produced(await sendRecord(topic, values)));
 }

@@ -92,41 +92,61 @@ export function table(rows, columns) {
 }
 
 /**
+ * The elements in `parent` that have the id of `element`, or else its link's target.
+ * @type {(parent: HTMLElement, element: Element) => HTMLElement[]}
+ */
+function alike(parent, element) {
+  const identity = (/** @type {Element} */ one) => one.id || one.getAttribute('href');
+  return /** @type {HTMLElement[]} */ ([...parent.querySelectorAll('[id], [href]')])
+    .filter((one) => identity(one) === identity(element));
+}
+
+/**
  * Replaces the content unless it is unchanged, so that a refresh keeps the focus and selection.
- * An element with an id keeps the focus in any case.
+ * A link, or an element with an id, keeps the focus in any case.
  * @type {(parent: HTMLElement, content: Node) => void}
  */
 export function show(parent, content) {
   if (content.isEqualNode(parent.firstChild)) return;
-  const focused = document.activeElement?.id;
+  const focused = /** @type {HTMLElement | null} */ (parent.contains(document.activeElement) ? document.activeElement : null);
+  const place = focused ? alike(parent, focused).indexOf(focused) : -1;
   parent.replaceChildren(content);
-  if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
+  if (focused) alike(parent, focused)[place]?.focus({ preventScroll: true });
 }
+
+const LATE_MS = 4000;
 
 /**
  * Calls `refresh` at an interval until the signal aborts. The returned element shows that the first
- * call is in progress, or the error of the last one, and then marks the elements after it as old.
+ * call is in progress. If a later one fails or is late, it says so and marks the elements after it as old.
  * Its `now` ends the current pause.
  * @type {(signal: AbortSignal, refresh: () => Promise<void>, intervalMs?: number) =>
  *   HTMLElement & {now: () => void}}
  */
 export function poll(signal, refresh, intervalMs = 2000) {
-  const status = stack(loading());
+  const status = h('div', { class: 'stack poll' }, loading());
   let pause = 0;
   let age = '';
+  /** @param {HTMLElement} box */
+  const report = (box) => {
+    if (age) box.append(h('div', { class: 'stale' }, age));
+    show(status, box);
+  };
   const run = async () => {
     clearTimeout(pause);
     pause = 0;
     if (signal.aborted) return;
+    const late = setTimeout(() => {
+      if (age && !status.firstChild) report(h('div', { class: 'alert warn', role: 'status' }, 'Waiting for the server.'));
+    }, LATE_MS);
     try {
       await refresh();
       age = `The figures below are old: they are from ${time(Date.now()).slice(0, -4)}.`;
       status.replaceChildren();
     } catch (error) {
-      const box = errorBox(error);
-      if (age) box.append(h('div', { class: 'stale' }, age));
-      show(status, box);
+      report(errorBox(error));
     }
+    clearTimeout(late);
     pause = window.setTimeout(run, document.hidden ? 5 * intervalMs : intervalMs);
   };
   run();

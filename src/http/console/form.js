@@ -1,4 +1,5 @@
 // Modal dialogs: a form, a confirmation, and a form that leads to a confirmation.
+import { Refusal } from './api.js';
 import { button, errorBox, h, stack } from './dom.js';
 
 /**
@@ -24,6 +25,17 @@ function openDialog(title) {
 }
 
 /**
+ * The server calls an invalid field by its name in the API, but the user knows it by its label.
+ * @type {(error: unknown, form: HTMLFormElement) => unknown}
+ */
+function withLabel(error, form) {
+  if (!(error instanceof Refusal) || error.code !== 'invalid_request') return error;
+  const field = form.elements.namedItem(error.field?.split('.').at(-1) ?? '');
+  const label = field instanceof Element && field.closest('label')?.firstChild?.textContent?.split(/,| \(/)[0];
+  return label ? error.message.replace(`'${error.field}'`, `“${label}”`) : error;
+}
+
+/**
  * One step of a dialog, which shows what `submit` throws. If it was closed meanwhile, it opens again.
  * @type {(dialog: HTMLDialogElement, content: import('./dom.js').Child[], buttons: HTMLButtonElement[],
  *   submit: () => Promise<void>) => HTMLFormElement}
@@ -41,7 +53,7 @@ function step(dialog, content, buttons, submit) {
     try {
       await submit();
     } catch (error) {
-      status.replaceChildren(errorBox(error));
+      status.replaceChildren(errorBox(withLabel(error, form)));
       if (!dialog.open) present(dialog);
     }
     for (const one of buttons) one.disabled = false;

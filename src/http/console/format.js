@@ -11,12 +11,40 @@ export function size(bytes) {
 }
 
 /**
- * A sum over partitions, of which some may be offline. It is then a lower bound, or unknown.
- * @type {(sum: number, offline: unknown, format?: (value: number) => string) => string}
+ * A sum that may lack some of its parts. It is then a lower bound, or unknown.
+ * @type {(sum: number | null, partial?: unknown, format?: (value: number) => string) => string}
  */
-export function knownSum(sum, offline, format = count) {
-  if (!offline) return format(sum);
-  return sum > 0 ? `${format(sum)}+` : 'unknown';
+export function knownSum(sum, partial, format = count) {
+  if (sum === null || (partial && !sum)) return 'unknown';
+  return format(sum) + (partial ? '+' : '');
+}
+
+const TIME_UNITS = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 });
+const SIZE_UNITS = Object.entries(
+  { TiB: 2 ** 40, TB: 1e12, GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 2 ** 10, kB: 1e3 });
+
+/** @type {(amount: string, unit: string) => string} */
+const plural = (amount, unit) => `${amount} ${unit}${amount === '1' ? '' : 's'}`;
+
+/**
+ * The largest unit in which `count` need not round the value.
+ * @type {(value: number, units: [string, number][]) => [string, number] | undefined}
+ */
+const exactUnit = (value, units) => units.find(([, length]) => value >= length && (10 * value) % length === 0);
+
+/**
+ * For settings, which must not be rounded: "25 hours", not "1 day".
+ * @param {number} milliseconds
+ */
+export function exactDuration(milliseconds) {
+  const unit = exactUnit(milliseconds, TIME_UNITS);
+  return unit ? plural(count(milliseconds / unit[1]), unit[0]) : `${count(milliseconds)} ms`;
+}
+
+/** @param {number} bytes */
+export function exactSize(bytes) {
+  const [unit, length] = exactUnit(bytes, SIZE_UNITS) ?? ['B', 1];
+  return `${count(bytes / length)} ${unit}`;
 }
 
 /**
@@ -24,10 +52,8 @@ export function knownSum(sum, offline, format = count) {
  * @param {number} milliseconds
  */
 export function duration(milliseconds) {
-  const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000 });
-  const [unit, length] = units.find((entry) => milliseconds >= entry[1]) ?? ['second', 1000];
-  const amount = count(milliseconds / length);
-  return `${amount} ${unit}${amount === '1' ? '' : 's'}`;
+  const [unit, length] = TIME_UNITS.find((entry) => milliseconds >= entry[1]) ?? ['second', 1000];
+  return plural(count(milliseconds / length), unit);
 }
 
 /**

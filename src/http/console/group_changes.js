@@ -1,8 +1,8 @@
 // The dialogs that reset and delete a consumer group. Each applies only what it has shown.
-import { groupPath, request } from './api.js';
+import { Refusal, groupPath, queuePath, request } from './api.js';
 import { card, h, select, table, warning } from './dom.js';
 import { confirmAction, openForm } from './form.js';
-import { count } from './format.js';
+import { count, knownSum } from './format.js';
 
 /**
  * @typedef {import('./api.js').GroupDetail} GroupDetail
@@ -35,6 +35,21 @@ function resetSummary(rows) {
     { title: 'New', numeric: true, cell: (row) => h('strong', {}, count(row.offset)) },
     { title: 'New lag', numeric: true, cell: (row) => count(row.end_offset - row.offset) },
   ]))];
+}
+
+/** @type {(name: string, rows: PartitionReset[]) => Promise<import('./dom.js').Child[]>} */
+async function queueWarnings(name, rows) {
+  /** @type {import('./api.js').QueueDetail['partitions']} */
+  const partitions = await request(queuePath(name)).then((queue) => queue.partitions, (error) => {
+    // The group that records a queue's resent letters is no queue.
+    if (error instanceof Refusal && error.code === 'unknown_queue') return [];
+    throw error;
+  });
+  const reset = partitions.filter((one) => rows.some((row) => row.topic === one.topic && row.partition === one.partition));
+  const uncopied = knownSum(reset.reduce((sum, one) => sum + (one.uncopied ?? 0), 0), reset.some((one) => one.uncopied === null));
+  return [warning('All jobs from the new offsets on run again, also finished ones. Delays and delivery counts are cleared.'),
+    uncopied === '0' ? '' : warning(`Dead letters that are not copied yet: ${uncopied}. `
+      + 'The reset drops those before the new offsets, and the others run again.')];
 }
 
 /** @param {Record<string, string>} values */
@@ -72,8 +87,8 @@ export function resetGroup(group, done) {
     /** @type {{offsets: PartitionReset[], revision: string}} */
     const preview = await request(`${path}/reset/preview`, { method: 'POST', body: resetRequest(values), repeatable: true });
     return {
-      content: [...resetSummary(preview.offsets), memberWarning(await request(path)), group.type !== 'share' ? ''
-        : warning('All jobs from the new offsets on run again, also finished ones. Delays and delivery counts are cleared.')],
+      content: [...resetSummary(preview.offsets), memberWarning(await request(path)),
+        ...(group.type === 'share' ? await queueWarnings(group.name, preview.offsets) : [])],
       action: 'Reset offsets',
       apply: async () => {
         await request(`${path}/reset`, { method: 'POST', body: preview });
@@ -101,7 +116,7 @@ export function deleteGroup(group) {
       !committed.length ? '' : card('', table(committed, [
         partitionColumn,
         { title: 'Offset', numeric: true, cell: (row) => count(row.offset) },
-        { title: 'Lag', numeric: true, cell: (row) => (row.end_offset < 0 ? 'unknown' : count(row.lag)) },
+        { title: 'Lag', numeric: true, cell: (row) => knownSum(row.lag) },
       ])),
       memberWarning(group),
     ],

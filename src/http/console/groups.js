@@ -14,8 +14,11 @@ const stateBadge = (state) =>
 
 const RESEND_PREFIX = '__resend.';
 
-/** @type {(records: number, offline: unknown) => HTMLElement} */
-const lag = (records, offline) => h('span', { class: records > 0 || offline ? 'warn' : '' }, knownSum(records, offline));
+/** @param {import('./api.js').Group} group */
+export const hasPartialLag = (group) => Boolean(group.partitions_offline || group.has_hidden_topics);
+
+/** @type {(records: number | null, partial?: boolean) => HTMLElement} */
+const lag = (records, partial) => h('span', { class: records === 0 ? '' : 'warn' }, knownSum(records, partial));
 
 /** @param {import('./api.js').Group[]} groups */
 export function groupTable(groups) {
@@ -27,7 +30,7 @@ export function groupTable(groups) {
       group.type === 'share' ? badge('share group', 'muted') : '', ' ', heldBackBadge(group)) },
     { title: 'State', cell: (group) => stateBadge(group.state) },
     { title: 'Members', numeric: true, cell: (group) => count(group.member_count) },
-    { title: 'Lag', numeric: true, cell: (group) => lag(group.lag, group.partitions_offline) },
+    { title: 'Lag', numeric: true, cell: (group) => lag(group.lag, hasPartialLag(group)) },
   ]);
 }
 
@@ -76,8 +79,8 @@ export function consumersTab(signal, topic) {
 }
 
 /** @param {GroupDetail} group */
-const offsetTable = ({ offsets, type }) => !offsets.length
-  ? notice('No offsets', `Lag is shown once a member ${type === 'share' ? 'fetches records' : 'has a partition'}.`)
+const offsetTable = ({ offsets, type, has_hidden_topics: hidden }) => !offsets.length
+  ? notice('No offsets', hidden ? 'None is in a topic that you may see.' : `Lag is shown once a member ${type === 'share' ? 'fetches records' : 'has a partition'}.`)
   : table(offsets, [
     { title: 'Topic', cell: (row) => link('topics', row.topic) },
     { title: 'Partition', numeric: true, cell: (row) => `${row.partition}` },
@@ -87,7 +90,7 @@ const offsetTable = ({ offsets, type }) => !offsets.length
       cell: (row) => (row.offset < 0 ? h('span', { class: 'absent' }, 'none yet') : count(row.offset)),
     },
     { title: 'End', numeric: true, cell: (row) => (row.end_offset < 0 ? 'offline' : count(row.end_offset)) },
-    { title: 'Lag', numeric: true, cell: (row) => lag(row.lag, row.end_offset < 0) },
+    { title: 'Lag', numeric: true, cell: (row) => lag(row.lag) },
     ...heldBackColumn(offsets),
   ]);
 
@@ -124,7 +127,8 @@ export function groupPage(signal, name) {
     for (const action of actions) action.disabled = false;
     findings.update();
     show(content, stack(
-      stats({ State: group.state, Members: count(group.member_count), Lag: knownSum(group.lag, group.partitions_offline), ...heldBackStat(group.offsets) }),
+      stats({ State: group.state, Members: count(group.member_count), Lag: knownSum(group.lag, hasPartialLag(group)), ...heldBackStat(group.offsets) }),
+      group.has_hidden_topics ? h('div', { class: 'muted' }, 'This group also reads topics that you may not see. Its lag leaves them out.') : '',
       card('Offsets', offsetTable(group)), card('Members', memberTable(group.members)),
       group.type === 'share' ? shareNote(name) : ''));
   });

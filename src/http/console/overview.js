@@ -1,9 +1,9 @@
 // The first page: outages, totals, throughput, the largest topics and the slowest groups.
-import { listGroups, listTopics, request } from './api.js';
+import { Refusal, listGroups, listTopics, request } from './api.js';
 import { createTopic } from './dialogs.js';
 import { button, card, errorBox, h, heading, loading, notice, poll, show, stack, stats } from './dom.js';
 import { count, knownSum, size } from './format.js';
-import { groupTable } from './groups.js';
+import { groupTable, hasPartialLag } from './groups.js';
 import { affectedTopics, findingsPanel } from './outage.js';
 import { Throughput } from './throughput.js';
 import { topicTable } from './topics.js';
@@ -11,8 +11,22 @@ import { topicTable } from './topics.js';
 // Outlives the page, so that the charts keep their history.
 const throughput = new Throughput();
 
-/** @param {number[]} values */
-const sum = (values) => values.reduce((a, b) => a + b, 0);
+/** @param {(number | null)[]} values */
+const sum = (values) => values.reduce((/** @type {number} */ total, value) => total + (value ?? 0), 0);
+
+/**
+ * Polls one part of the page, which shows by itself that it is loading or that the server refuses it.
+ * @type {<Reply>(signal: AbortSignal, read: () => Promise<Reply>, render: (reply: Reply) => void,
+ *   refused: (error: Refusal) => void) => HTMLElement}
+ */
+function pollPart(signal, read, render, refused) {
+  const status = poll(signal, () => read().then(render, (error) => {
+    if (!(error instanceof Refusal)) throw error;
+    refused(error);
+  }));
+  status.replaceChildren();
+  return status;
+}
 
 /**
  * Requests for topics and groups can wait for nodes that are down, so each part is polled on its own.
@@ -30,7 +44,7 @@ export function overviewPage(signal) {
     show(slowest, card('', notice('Groups are unavailable', why)));
   };
 
-  poll(signal, () => request('v1/cluster', { signal }).then((cluster) => {
+  const nodeStatus = pollPart(signal, () => request('v1/cluster', { signal }), (cluster) => {
     if (cluster.affected_topic_count) show(outage, affectedTopics(cluster));
     else outage.replaceChildren();
     if (cluster.coordinator === null) groupsUnavailable('The cluster has no coordinator.');
@@ -38,9 +52,9 @@ export function overviewPage(signal) {
   }, (error) => {
     outage.replaceChildren();
     show(footnote, h('div', { class: 'muted' }, `The state of the nodes is unknown: ${error.message}`));
-  }));
+  });
 
-  poll(signal, () => listTopics(signal).then((topics) => {
+  const topicStatus = pollPart(signal, () => listTopics(signal), (topics) => {
     throughput.add(topics);
     showTotals({
       Topics: count(topics.length),
@@ -48,22 +62,24 @@ export function overviewPage(signal) {
       Size: knownSum(sum(topics.map((topic) => topic.size_bytes)), topics.some((topic) => topic.partitions_offline), size),
     });
     show(charts, throughput.render());
-    show(largest, card('Largest topics', topicTable(topics.sort((a, b) => b.size_bytes - a.size_bytes).slice(0, 6))));
+    show(largest, card('Largest topics', topicTable(topics.sort((a, b) => (b.size_bytes ?? 0) - (a.size_bytes ?? 0)).slice(0, 6))));
   }, (error) => {
     showTotals(unknownTopics);
     show(charts, errorBox(error));
     largest.replaceChildren();
-  }));
+  });
 
-  poll(signal, () => listGroups(signal, 1000).then(({ groups, next_cursor: more }) => {
+  const groupStatus = pollPart(signal, () => listGroups(signal, 1000), ({ groups, next_cursor: more }) => {
     showTotals({
       'Consumer groups': count(groups.length) + (more ? '+' : ''),
-      'Total lag': knownSum(sum(groups.map((group) => group.lag)), more || groups.some((group) => group.partitions_offline)),
+      'Total lag': knownSum(sum(groups.map((group) => group.lag)), more || groups.some(hasPartialLag)),
     });
+    // An unknown lag comes before none.
     show(slowest, card(more ? `Most lag among the first ${count(groups.length)} groups` : 'Groups with the most lag',
-      groupTable(groups.sort((a, b) => b.lag - a.lag).slice(0, 6))));
-  }, (error) => groupsUnavailable(error.message)));
+      groupTable(groups.sort((a, b) => (b.lag ?? 0.5) - (a.lag ?? 0.5)).slice(0, 6))));
+  }, (error) => groupsUnavailable(error.message));
 
   return stack(heading('Overview', button('Create topic', createTopic, 'primary')),
-    findingsPanel(signal), outage, totals, charts, h('div', { class: 'charts' }, largest, slowest), footnote);
+    nodeStatus, findingsPanel(signal), outage,
+    topicStatus, groupStatus, totals, charts, h('div', { class: 'charts' }, largest, slowest), footnote);
 }

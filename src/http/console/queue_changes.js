@@ -2,7 +2,7 @@
 import { queuePath, request } from './api.js';
 import { button, h, select, warning } from './dom.js';
 import { confirmAction, openForm } from './form.js';
-import { count } from './format.js';
+import { count, knownSum } from './format.js';
 import { settingForm } from './settings.js';
 import { settingValue } from './units.js';
 
@@ -10,6 +10,7 @@ import { settingValue } from './units.js';
 
 const BACKOFF = 'share.redelivery.backoff.ms';
 const DEAD_LETTERS = 'errors.deadletterqueue.topic.name';
+const COPIES = 'errors.deadletterqueue.copy.record.enable';
 
 export function createQueue() {
   const name = h('input', { name: 'name', required: '', autocomplete: 'off', placeholder: 'mail' });
@@ -56,6 +57,26 @@ export function createQueue() {
   update();
 }
 
+/**
+ * What a change of the dead-letter topic leaves behind. null selects the default, and '' no topic.
+ * @type {(queue: Queue, topic: string | null) => string[]}
+ */
+function leftBehind({ dead, uncopied, dead_letter_topic: old }, topic) {
+  if (!old || topic === old) return [];
+  const copied = dead === null || uncopied === null ? null : dead - uncopied;
+  return [
+    copied === 0 ? '' : `Dead letters in ${old}: ${knownSum(copied)}. With another topic or none, the queue no longer `
+      + 'counts or resends them, nor keeps them from retention. Resend them first to keep their jobs.',
+    topic === '' ? `Jobs that fail for good will be skipped, and so will those that are not copied yet: ${knownSum(uncopied)}.` : '',
+  ].filter(Boolean);
+}
+
+/** @type {(queue: string, config: Record<string, string | null>) => Promise<string[]>} */
+async function lossesOf(queue, config) {
+  if (config[COPIES] === 'false') return ['New dead letters will not contain their jobs, so they cannot be resent.'];
+  return DEAD_LETTERS in config ? leftBehind(await request(queuePath(queue)), config[DEAD_LETTERS]) : [];
+}
+
 /** @type {(queue: string, setting: import('./api.js').Setting, done: (text: string) => void) => void} */
 export function editQueueSetting(queue, setting, done) {
   settingForm('queue', setting, 'Save', async (config) => {
@@ -63,18 +84,16 @@ export function editQueueSetting(queue, setting, done) {
       await request(`${queuePath(queue)}/config`, { method: 'POST', body: { config } });
       done(`Saved ${setting.name}.`);
     };
-    if (setting.name !== DEAD_LETTERS || config[DEAD_LETTERS] !== '') return apply();
-    return {
-      content: [warning('Jobs that fail for good will be skipped, and so will those that are not copied yet.')],
-      action: 'Stop keeping dead letters',
-      apply,
-    };
+    const losses = await lossesOf(queue, config);
+    if (!losses.length) return apply();
+    return { content: losses.map(warning), action: config[DEAD_LETTERS] === '' ? 'Stop keeping dead letters' : 'Save anyway', apply };
   });
 }
 
 /** @param {{resent: number, skipped: number, remaining: number}} total */
 const resendText = ({ resent, skipped, remaining }) => `Resent: ${count(resent)}.`
-  + `${skipped ? ` Skipped: ${count(skipped)}.` : ''}${remaining ? ` Left: ${count(remaining)}.` : ''}`;
+  + (skipped ? ` Skipped, because they hold no job of this queue or were refused: ${count(skipped)}.` : '')
+  + (remaining ? ` Left: ${count(remaining)}.` : '');
 
 /** @type {(queue: Queue, done: (text: string) => void) => void} */
 export function resendDeadLetters(queue, done) {
@@ -106,7 +125,9 @@ export function resendDeadLetters(queue, done) {
       stop.hidden = true;
     }
     done(resendText(total));
-  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'), progress);
+  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'),
+  h('div', {}, `A letter without its job, or of another queue, is skipped. It stays in ${queue.dead_letter_topic}, and no longer counts as dead.`),
+  queue.uncopied ? warning(`Dead letters that are not copied yet, and are left for a later resend: ${count(queue.uncopied)}.`) : '', progress);
 }
 
 /** @param {Queue} queue */

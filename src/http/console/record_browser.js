@@ -35,7 +35,7 @@ export class RecordBrowser {
   #source;
   #reading = new AbortController();
   #topic;
-  #query = new RecordQuery(() => (this.#mode === 'search' && this.#query.empty ? this.#open('pages') : this.#render()));
+  #query;
   #partition = select('partition', [['', 'All']]);
   #start = select('start',
     [['end', 'Newest'], ['start', 'Oldest'], ['offset', 'Offset'], ['time', 'Time']]);
@@ -46,7 +46,7 @@ export class RecordBrowser {
   #control = button('', () => this.#source?.view().control?.action());
   #clear = button('Clear', () => {
     this.#query.clear();
-    this.#open('pages');
+    this.#queryChanged();
     this.#query.text.focus();
   });
   #export = button('Export', () => this.#exportShown());
@@ -64,6 +64,7 @@ export class RecordBrowser {
    */
   constructor(topic, signal) {
     this.#topic = topic;
+    this.#query = new RecordQuery(topic.partition_count, () => this.#queryChanged());
     this.update(topic);
     this.#export.title = 'Save the listed records as JSON Lines';
     const offset = h('label', { hidden: '' }, 'Offset', this.#offset);
@@ -105,6 +106,11 @@ export class RecordBrowser {
     }
   }
 
+  #queryChanged() {
+    if (this.#mode === 'search' && this.#query.empty) this.#open('pages');
+    else this.#render();
+  }
+
   #position() {
     if (this.#start.value === 'offset') return this.#offset.value || '0';
     if (this.#start.value !== 'time') return this.#start.value;
@@ -125,7 +131,6 @@ export class RecordBrowser {
     this.#mode = mode;
     this.#exportError = null;
     this.#tail.setAttribute('aria-pressed', `${mode === 'tail'}`);
-    this.#clear.hidden = mode !== 'search';
     for (const field of [this.#start, this.#offset, this.#time]) field.disabled = mode === 'search';
     if (mode === 'pages') this.#source = new RecordPages(scope, this.#position());
     else this.#source = mode === 'search' ? new RecordSearch(scope) : new RecordTail(scope);
@@ -150,6 +155,7 @@ export class RecordBrowser {
     show(this.#summary, h('span', {}, view.summary));
     show(this.#problems, stack(...problems.map(errorBox)));
     this.#problems.hidden = !problems.length;
+    this.#clear.hidden = this.#mode !== 'search' && this.#query.empty;
     this.#export.hidden = !view.records.length;
     this.#progress.value = view.progress ?? 0;
     this.#progress.hidden = view.progress === undefined;

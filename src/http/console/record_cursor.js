@@ -1,5 +1,5 @@
 // Reads several partitions page by page, forwards or backwards, merged by time.
-import { PREVIEW_BYTES, isOutOfRange, request, topicPath } from './api.js';
+import { PREVIEW_BYTES, exactTopicPath, isOutOfRange, request } from './api.js';
 import { timeOf } from './format.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
@@ -14,14 +14,14 @@ class PartitionCursor {
   skipped = false;
 
   /**
-   * @param {string} topic
+   * @param {import('./api.js').Topic} topic
    * @param {number} partition
    * @param {string} from the API's `from`; "end" reads backwards
    * @param {number} share how many records to fetch first
    * @param {AbortSignal} signal
    */
   constructor(topic, partition, from, share, signal) {
-    this.path = `${topicPath(topic)}/partitions/${partition}/records`;
+    this.path = exactTopicPath(topic, `/partitions/${partition}/records`);
     this.from = from;
     this.signal = signal;
     this.backwards = from === 'end';
@@ -39,7 +39,7 @@ class PartitionCursor {
   async #get(from, max, until) {
     /** @type {(at: string | number) => Promise<import('./api.js').RecordPage>} */
     const read = (at) => request(
-      `${this.path}?from=${encodeURIComponent(at)}&max=${max}&until=${until ?? ''}&truncate=${PREVIEW_BYTES}`,
+      `${this.path}&from=${encodeURIComponent(at)}&max=${max}&until=${until ?? ''}&truncate=${PREVIEW_BYTES}`,
       { signal: this.signal });
     return read(from).catch(async (error) => {
       if (!isOutOfRange(error)) throw error;
@@ -94,7 +94,7 @@ class PartitionCursor {
 
 export class RecordCursor {
   /**
-   * @param {string} topic
+   * @param {import('./api.js').Topic} topic
    * @param {number[]} partitions
    * @param {string} from the API's `from`; "end" reads backwards
    * @param {AbortSignal} signal

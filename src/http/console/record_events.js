@@ -7,7 +7,7 @@ const LOST = { message: 'the connection was lost', final: false };
 
 /**
  * @typedef {{id?: string, event?: string, data?: string}} ServerEvent
- * @typedef {{message: string, remedy?: string, final: boolean}} Ending
+ * @typedef {import('./api.js').ApiError & {final: boolean}} Ending
  * @typedef {{more: boolean}} Completion The server has sent what it had, or a part if there is `more`.
  */
 

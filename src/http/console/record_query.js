@@ -5,27 +5,50 @@ import { bytesOf, hex, textOf, unescaped } from './record_bytes.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
+// The server merges no more.
+const MERGED_PARTITIONS_MAX = 500;
+
 export class RecordQuery {
   text = h('input', { name: 'filter', type: 'search', placeholder: 'Type to filter, Enter to search' });
   #part = select('in', [['', 'Everything'], ['key', 'Key'], ['value', 'Value'], ['headers', 'Headers']]);
   #form = select('match', [['any', 'Text, any case'], ['exact', 'Text, exact case'], ['hex', 'Hex bytes']]);
-  #order = select('order', [['oldest', 'Oldest first'], ['newest', 'Newest first']]);
+  #order = select('order', [['oldest', 'Oldest first'], ['newest', 'Newest first'], ['partition', 'By partition']]);
   #from = h('input', { name: 'from', type: 'datetime-local', step: '1' });
   #until = h('input', { name: 'until', type: 'datetime-local', step: '1' });
-  options = h('details', {}, h('summary', {}, 'Search options'), h('div', { class: 'row' },
+  #inForce = h('span', { class: 'warn' });
+  options = h('details', {}, h('summary', {}, 'Search options', this.#inForce), h('div', { class: 'row' },
     h('label', {}, 'Look in', this.#part), h('label', {}, 'Match', this.#form), h('label', {}, 'Order', this.#order),
     h('div', { class: 'row' },
       h('label', {}, 'From (local time)', this.#from), h('label', {}, 'Before (local time)', this.#until))));
 
-  /** @param {() => void} changed */
-  constructor(changed) {
+  /**
+   * @param {number} partitions how many the topic has
+   * @param {() => void} changed
+   */
+  constructor(partitions, changed) {
+    this.#order.options[2].defaultSelected = partitions > MERGED_PARTITIONS_MAX;
     for (const field of this.#fields) {
       field.addEventListener('input', () => {
         this.text.setCustomValidity('');
         this.#until.setCustomValidity('');
+        this.#showInForce();
         changed();
       });
     }
+  }
+
+  /** The options also filter the list and the live tail, so they stay visible when they are closed. */
+  #showInForce() {
+    this.#inForce.textContent = this.#conditions.length ? `: ${this.#conditions.join(', ')}` : '';
+  }
+
+  get #conditions() {
+    return [
+      { exact: 'exact case', hex: 'as hex' }[this.#form.value],
+      this.#part.value && `in the ${this.#part.value}`,
+      this.#from.value && `from ${this.#from.value.replace('T', ' ')}`,
+      this.#until.value && `before ${this.#until.value.replace('T', ' ')}`,
+    ].filter(Boolean);
   }
 
   get #fields() {
@@ -47,7 +70,9 @@ export class RecordQuery {
 
   clear() {
     this.text.value = this.#from.value = this.#until.value = '';
-    this.#part.selectedIndex = this.#form.selectedIndex = this.#order.selectedIndex = 0;
+    this.#part.selectedIndex = this.#form.selectedIndex = 0;
+    this.#order.value = this.#order.options[2].defaultSelected ? 'partition' : 'oldest';
+    this.#showInForce();
   }
 
   /** Points the user to the first field that is wrong, if any. */
@@ -61,27 +86,24 @@ export class RecordQuery {
     return wrong?.reportValidity() ?? true;
   }
 
+  get order() {
+    return this.#order.selectedOptions[0].text.toLowerCase();
+  }
+
   /** The body of a search request. */
   body() {
     const text = this.#form.value !== 'hex' ? this.text.value
       : { base64: btoa(this.#hexPairs.map((pair) => String.fromCharCode(parseInt(pair, 16))).join('')) };
     return {
       text, ignore_case: this.#form.value === 'any', ...this.#range,
-      ...(this.#order.value === 'newest' && { newest_first: true }),
+      oldest_first: this.#order.value === 'oldest', newest_first: this.#order.value === 'newest',
       ...(this.#part.value && { in: [this.#part.value] }),
     };
   }
 
   /** The conditions in words, because the options may be closed or edited during a search. */
   describe() {
-    return [
-      this.text.value && `“${this.text.value}”`,
-      { exact: 'exact case', hex: 'as hex' }[this.#form.value],
-      this.#order.value === 'newest' && 'newest first',
-      this.#part.value && `in the ${this.#part.value}`,
-      this.#from.value && `from ${this.#from.value.replace('T', ' ')}`,
-      this.#until.value && `before ${this.#until.value.replace('T', ' ')}`,
-    ].filter(Boolean);
+    return [...(this.text.value ? [`“${this.text.value}”`] : []), ...this.#conditions];
   }
 
   /** @param {import('./api.js').Data} data */

@@ -29,7 +29,7 @@ export class RecordSearch {
     this.#scope = scope;
     const { query, partition, signal } = scope;
     this.#body = { ...query.body(), truncate: PREVIEW_BYTES, ...(partition && { partitions: [Number(partition)] }) };
-    this.#conditions = [...query.describe(), partition ? `partition ${partition}` : 'all partitions'].join(', ');
+    this.#conditions = [...query.describe(), query.order, partition ? `partition ${partition}` : 'all partitions'].join(', ');
     signal.addEventListener('abort', () => this.#running.abort());
   }
 

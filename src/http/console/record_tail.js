@@ -1,8 +1,8 @@
 // The live tail. After an interruption it resumes behind the last record that it received.
 // It polls, because a browser has six connections for all tabs of a host, and a stream would keep one.
-import { topicPath } from './api.js';
+import { exactTopicPath, messageOf } from './api.js';
 import { loading, notice } from './dom.js';
-import { timeOf } from './format.js';
+import { count, timeOf } from './format.js';
 import { readEvents } from './record_events.js';
 import { parseExact } from './record_json.js';
 
@@ -42,6 +42,8 @@ export class RecordTail {
   /** @type {import('./record_events.js').Ending | null} */
   #ending = null;
   #lastId = '';
+  /** How many records did not match when they arrived. They are not kept. */
+  #discarded = 0;
   #renderPending = false;
   #scope;
 
@@ -53,7 +55,7 @@ export class RecordTail {
   async run() {
     const { topic, partition, signal, changed } = this.#scope;
     const follows = !partition && topic.partition_count > POLLED_PARTITIONS_MAX;
-    const path = `${topicPath(topic.name)}${partition && `/partitions/${partition}`}/events?topic_id=${topic.id}&follow=${follows}`;
+    const path = `${exactTopicPath(topic, `${partition && `/partitions/${partition}`}/events`)}&follow=${follows}`;
     changed();
     while (!signal.aborted) {
       const outcome = await readEvents(`${path}&from=${this.#looksBack ? -RECORDS_MAX : 'end'}`, this.#lastId, signal, (event) => {
@@ -109,7 +111,10 @@ export class RecordTail {
       this.#burst = performance.now();
       this.#latest.clear();
     }
-    if (!this.#scope.query.matches(record)) return;
+    if (!this.#scope.query.matches(record)) {
+      this.#discarded += 1;
+      return;
+    }
     const { time, rank } = this.#latest.get(record.partition) ?? { time: -Infinity, rank: 0 };
     const place = { time: Math.max(time, timeOf(record.timestamp)), rank: rank + 1 };
     this.#latest.set(record.partition, place);
@@ -123,10 +128,15 @@ export class RecordTail {
 
   #problems() {
     if (!this.#ending) return [];
-    const { final, remedy } = this.#ending;
-    // That remedy is for programs. Here it is a button.
-    const message = this.#ending.message.slice(0, remedy ? -`; ${remedy}`.length : undefined);
-    return [final ? `The live tail stopped: ${message}.` : `The live tail is interrupted: ${message}. Reconnecting…`];
+    const message = messageOf(this.#ending);
+    return [this.#ending.final ? `The live tail stopped: ${message}.` : `The live tail is interrupted: ${message}. Reconnecting…`];
+  }
+
+  #placeholder() {
+    const { query } = this.#scope;
+    if (!this.#lastId) return loading();
+    return query.empty ? notice('Waiting for records', 'New records appear here as they arrive.')
+      : notice('Waiting for matching records', `The filter is: ${query.describe().join(', ')}.`);
   }
 
   /** @returns {import('./record_browser.js').View} */
@@ -134,17 +144,18 @@ export class RecordTail {
     this.#keepNewest();
     const records = this.#arrivals.map(({ record }) => record).filter((record) => this.#scope.query.matches(record));
     const problems = this.#problems();
+    const discarded = this.#discarded ? ` Left out, because they did not match when they arrived: ${count(this.#discarded)}.` : '';
     if (this.#ending?.final) {
       return {
-        records, problems, summary: 'Stopped.', placeholder: notice('No records received', ''),
+        records, problems, summary: `Stopped.${discarded}`, placeholder: notice('No records received', ''),
         control: { title: 'Restart at the newest record', action: this.#scope.restart },
       };
     }
     return {
       records, problems,
-      summary: `${this.#ending ? 'Interrupted' : 'Live, newest first'}. The last ${RECORDS_MAX} matching records are kept.`
+      summary: `${this.#ending ? 'Interrupted' : 'Live, newest first'}. The last ${RECORDS_MAX} matching records are kept.${discarded}`
         + (this.#looksBack ? ` It began during an outage, so it read only the last ${RECORDS_MAX} records of each partition from before it connected.` : ''),
-      placeholder: this.#lastId ? notice('Waiting for records', 'New records appear here as they arrive.') : loading(),
+      placeholder: this.#placeholder(),
     };
   }
 }

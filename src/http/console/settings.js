@@ -1,7 +1,7 @@
 // The list of settings and the form for one of them, for topics and queues.
 import { badge, button, card, h, notice, select, show, stack, table } from './dom.js';
 import { openForm } from './form.js';
-import { duration, size } from './format.js';
+import { exactDuration, exactSize } from './format.js';
 import { settingValue, typedValue } from './units.js';
 
 /** @typedef {import('./api.js').Setting} Setting */
@@ -13,8 +13,8 @@ import { settingValue, typedValue } from './units.js';
 function inUnits(name, value) {
   const number = Number(value);
   if (!Number.isSafeInteger(number)) return '';
-  if (name.endsWith('.bytes')) return number >= 1024 ? size(number) : '';
-  return name.endsWith('.ms') && number >= 1000 ? duration(number) : '';
+  if (name.endsWith('.bytes')) return number >= 1024 ? exactSize(number) : '';
+  return name.endsWith('.ms') && number >= 1000 ? exactDuration(number) : '';
 }
 
 /**

@@ -1,11 +1,11 @@
 // Throughput charts. The server reports totals; rates are the differences between two polls.
 import { h } from './dom.js';
-import { count, size } from './format.js';
+import { count, knownSum, size } from './format.js';
 
 /**
  * @typedef {import('./api.js').Topic} Topic
  * @typedef {'records_in' | 'bytes_in' | 'bytes_out'} Counter
- * @typedef {{at: number} & Record<Counter, number>} Sample
+ * @typedef {{at: number, partial: boolean} & Record<Counter, number>} Sample `partial`: topics are left out.
  */
 
 const WINDOW_MS = 120_000;
@@ -39,7 +39,7 @@ function chart(title, samples, series, format, base) {
   });
   return h('section', { class: 'card padded' },
     h('div', { class: 'row' }, h('h2', { class: 'grow' }, title), ...series.map(([label, name], i) =>
-      h('span', { class: `series-${i}` }, `● ${label} ${last ? format(last[name]) : '…'}`))),
+      h('span', { class: `series-${i}` }, `● ${label} ${last ? knownSum(last[name], last.partial, format) : '…'}`))),
     h('div', { class: 'plot' },
       h('div', { class: 'scale' }, ...[top, top / 2, 0].map((value) => h('span', {}, format(value)))),
       svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true' },
@@ -60,12 +60,15 @@ export class Throughput {
     if (before && at - before.at < 500) return;
     this.#before = { at, topics: new Map(topics.map((topic) => [topic.name, topic])) };
     if (!before) return;
-    // A total falls when the server restarts or a topic is created again.
-    const rate = (/** @type {Counter} */ name) => 1000 / (at - before.at) * topics.reduce(
-      (sum, topic) => sum + Math.max(0, topic[name] - (before.topics.get(topic.name)?.[name] ?? 0)), 0);
+    // Each leader has totals of its own, which also fall when it restarts.
+    const comparable = topics.filter(({ name, traffic_id: id }) => id !== null && id === before.topics.get(name)?.traffic_id);
+    const rate = (/** @type {Counter} */ name) => 1000 / (at - before.at) * comparable.reduce(
+      (sum, topic) => sum + Math.max(0, (topic[name] ?? 0) - (before.topics.get(topic.name)?.[name] ?? 0)), 0);
     this.#samples = this.#samples.filter((sample) => at - sample.at <= WINDOW_MS);
-    this.#samples.push(
-      { at, records_in: rate('records_in'), bytes_in: rate('bytes_in'), bytes_out: rate('bytes_out') });
+    this.#samples.push({
+      at, partial: comparable.length < topics.length,
+      records_in: rate('records_in'), bytes_in: rate('bytes_in'), bytes_out: rate('bytes_out'),
+    });
   }
 
   render() {

@@ -1,14 +1,15 @@
 // The list of topics, and the page of one topic.
-import { listTopics, request, topicPath } from './api.js';
-import { leaderCell, replicaBadges } from './cluster.js';
+import { exactTopicPath, listTopics, request, topicPath } from './api.js';
+import { leaderCell, moves, replicaBadges } from './cluster.js';
 import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
-import { count, duration, knownSum, size } from './format.js';
+import { count, exactDuration, exactSize, knownSum, size } from './format.js';
 import { consumersTab } from './groups.js';
 import { findingsOf } from './outage.js';
 import { RecordBrowser } from './record_browser.js';
+import { settingsList } from './settings.js';
 import { Throughput } from './throughput.js';
-import { addPartitions, settingsTab } from './topic_changes.js';
+import { addPartitions, editSetting } from './topic_changes.js';
 import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
 
 /**
@@ -16,17 +17,20 @@ import { heldBackBadge, heldBackColumn, heldBackStat } from './transactions.js';
  * @typedef {import('./api.js').TopicDetail} TopicDetail
  */
 
-/** @param {{archived_bytes?: number}[]} rows */
-const archivedColumn = (rows) => (rows.some((row) => row.archived_bytes) ? [{
-  title: 'Archived',
-  numeric: true,
-  cell: (/** @type {{archived_bytes?: number}} */ row) => (row.archived_bytes ? size(row.archived_bytes) : ''),
-}] : []);
+/** @typedef {{archived_bytes?: number | null, partitions_offline?: number}} Archived */
+
+/** @param {Archived} row */
+const archivedSize = (row) => (row.archived_bytes ? knownSum(row.archived_bytes, row.partitions_offline, size) : '');
+
+/** @param {Archived[]} rows */
+const archivedColumn = (rows) => (rows.some(archivedSize) ? [{ title: 'Archived', numeric: true, cell: archivedSize }] : []);
 
 /** @param {Topic} topic */
 function retention({ retention_ms: age, retention_bytes: bytes }) {
   if (age === undefined) return '';
-  return [age && duration(age), bytes && `${size(bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited';
+  // The API writes no limit as 0, and so a setting of 0 as 1.
+  if (age === 1 || bytes === 1) return 'keeps nothing';
+  return [age && exactDuration(age), bytes && `${exactSize(bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited';
 }
 
 /** @param {Topic} topic */
@@ -51,6 +55,7 @@ export function topicTable(topics, withSettings = false) {
         topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : '', ' ',
         topic.partitions_damaged ? badge(`${topic.partitions_damaged} damaged`, 'bad') : '', ' ',
         topic.partitions_under_replicated ? badge(`${topic.partitions_under_replicated} under-replicated`, 'warn') : '', ' ',
+        topic.partitions_moving ? badge(`${topic.partitions_moving} moving`, 'muted') : '', ' ',
         topic.compacted ? badge('compacted', 'muted') : '', ' ', heldBackBadge(topic)),
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
@@ -87,15 +92,19 @@ function statusCell(row) {
   return row.damage ? h('span', { class: 'bad' }, badge('damaged', 'bad'), ` ${row.damage.join('; ')}`) : badge('online', 'good');
 }
 
+/** @param {import('./api.js').Partition} row */
+const replicasCell = ({ replicas, adding = [], removing = [] }) =>
+  h('span', {}, replicaBadges(replicas), h('span', { class: 'muted' }, moves(adding.join(' '), removing.join(' '))));
+
 /** @param {TopicDetail} topic */
 const partitionTable = (topic) => card('', table(topic.partitions, [
   { title: 'Partition', cell: (row) => `${row.partition}` },
   { title: 'Status', cell: statusCell },
   { title: 'Leader', cell: (row) => leaderCell(row.leader) },
-  { title: 'Replicas', cell: (row) => replicaBadges(row.replicas) },
+  { title: 'Replicas', cell: replicasCell },
   { title: 'Start offset', numeric: true, cell: (row) => (row.error ? '' : count(row.start_offset)) },
   { title: 'End offset', numeric: true, cell: (row) => (row.error ? '' : count(row.end_offset)) },
-  { title: 'Size', numeric: true, cell: (row) => (row.error ? '' : size(row.size_bytes)) },
+  { title: 'Size', numeric: true, cell: (row) => (row.size_bytes === null ? '' : size(row.size_bytes)) },
   ...archivedColumn(topic.partitions),
   ...heldBackColumn(topic.partitions),
 ]));
@@ -113,28 +122,30 @@ export function topicPage(signal, name, tab = 'records') {
     announce(message, text);
     status.now();
   };
-  const settings = settingsTab(name, changed);
+  const settings = settingsList('topic', (setting) => editSetting(topic, setting, changed));
+  const remove = button('Delete', () => deleteTopic(topic), 'danger');
   const grow = button('Add partitions', () => addPartitions(topic, changed));
   const produce = button('Produce record', () => produceRecord(topic, ({ partition, offset }) => {
     announce(message, `Stored in partition ${partition} at offset ${offset}.`);
     browser?.refresh();
   }), 'primary');
-  produce.disabled = grow.disabled = true;
+  produce.disabled = grow.disabled = remove.disabled = true;
   const tabs = h('nav', { class: 'tabs', 'aria-label': 'Topic' },
     ...['Records', 'Partitions', 'Consumers', 'Settings'].map((title) => h('a', {
       href: `#/topics/${encodeURIComponent(name)}/${title.toLowerCase()}`,
       ...(title.toLowerCase() === tab ? { 'aria-current': 'page' } : {}),
     }, title)));
   const status = poll(signal, async () => {
-    topic = await request(topicPath(name), { signal });
-    produce.disabled = grow.disabled = false;
+    // The page stays with the topic that it found first, so that no button changes a successor.
+    topic = await request(topic ? exactTopicPath(topic) : topicPath(name), { signal });
+    produce.disabled = grow.disabled = remove.disabled = false;
     throughput.add([topic]);
     show(summary, stack(stats({
       Partitions: count(topic.partition_count),
       // Compaction removes records and keeps their offsets.
       [topic.compacted ? 'Offsets (compacted topic)' : 'Records']: recordCount(topic),
       Size: topicSize(topic),
-      ...(topic.archived_bytes ? { Archived: size(topic.archived_bytes) } : {}),
+      ...(topic.archived_bytes ? { Archived: archivedSize(topic) } : {}),
       ...(topic.partitions_damaged > 0 && {
         'Damaged partitions': h('a', { href: `#/topics/${encodeURIComponent(name)}/partitions`, class: 'bad' },
           count(topic.partitions_damaged)),
@@ -153,6 +164,6 @@ export function topicPage(signal, name, tab = 'records') {
     } else if (browser) browser.update(topic);
     else content.append((browser = new RecordBrowser(topic, signal)).element);
   });
-  return stack(heading(name, button('Delete', () => deleteTopic(name), 'danger'), grow, produce),
+  return stack(heading(name, remove, grow, produce),
     status, message, findingsOf(signal, () => [name]), summary, content);
 }

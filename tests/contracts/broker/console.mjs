@@ -22,7 +22,7 @@ async function exported() {
 
 async function produce() {
   const { sendRecord } = await import(`${modules}/dialogs.js`);
-  await sendRecord(topic, JSON.parse(readFileSync(0, 'utf8')));
+  await sendRecord(await request(topicPath(topic)), JSON.parse(readFileSync(0, 'utf8')));
 }
 
 try {

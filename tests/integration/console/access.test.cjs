@@ -123,6 +123,25 @@ async function usersAndAcls(node) {
     await node.call('DELETE', 'v1/users/bob');
     assert.equal((await node.fetch('POST', 'v1/users', { name: '..', password: 'secret' })).status, 400);
   });
+  await step('an ACL for an unknown user, a duplicate and a refusal say what happened', async () => {
+    const page = pages.permitted;
+    const create = async (name, ...operations) => {
+      await press(page, 'Create ACLs');
+      await page.getByLabel('User, or').fill('alcie');
+      await page.getByLabel('Resource name').fill(name);
+      for (const operation of operations) await page.getByRole('checkbox', { name: operation }).check();
+      await press(dialog(page), 'Create');
+    };
+    await create('orders', 'read');
+    await page.getByText("there is no user 'alcie'").waitFor();
+    await create('orders', 'read');
+    await page.getByText('Nothing was created. 1 ACL existed already.').waitFor();
+    await shot(page, 'access-duplicate');
+    await create('orders', 'read', 'write');
+    await page.getByText('Created 1 ACL. 1 ACL existed already.').waitFor();
+    await create('orders*', 'read');
+    await dialog(page).getByText("“Resource name” has a '*'").waitFor();
+  });
   for (const page of Object.values(pages)) await page.close();
 }
 

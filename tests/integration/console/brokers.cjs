@@ -14,6 +14,7 @@ const environment = Object.fromEntries(
 const password = (user) => `${user}-secret`;
 
 const root = fs.mkdtempSync(`${os.tmpdir()}/varve-console-`);
+const scratchFolder = () => fs.mkdtempSync(`${root}/folder-`);
 const running = new Set();
 process.on('exit', () => {
   for (const node of running) node.process.kill('SIGKILL');
@@ -44,7 +45,7 @@ class Broker {
     this.kafka = kafka;
     this.base = `http://${http}/`;
     this.secured = secured;
-    this.directory = fs.mkdtempSync(`${root}/node-`);
+    this.directory = scratchFolder();
     this.flags = ['--kafka', kafka, '--http', http, '--log-format', 'json', ...flags];
   }
 
@@ -129,4 +130,4 @@ async function startCluster({ size = 3, secured = true, settings = {}, flags = [
 const startNode = async (options) => (await startCluster({ ...options, size: 1 }))[0];
 const stopBrokers = () => Promise.all([...running].map((node) => node.stop()));
 
-module.exports = { TIMEOUT_MS, password, startCluster, startNode, stopBrokers, until };
+module.exports = { TIMEOUT_MS, freeAddress, password, scratchFolder, startCluster, startNode, stopBrokers, until };

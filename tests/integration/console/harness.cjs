@@ -25,7 +25,7 @@ async function openPage(node, user, fragment) {
       '--disable-quic', '--disable-gpu'],
   });
   const context = await browser.newContext({
-    viewport: WIDE, timezoneId: 'UTC', reducedMotion: 'reduce', baseURL: node.base,
+    viewport: WIDE, timezoneId: 'UTC', reducedMotion: 'reduce', baseURL: node.base, ignoreHTTPSErrors: true,
   });
   context.setDefaultTimeout(brokers.TIMEOUT_MS);
   if (user) await context.request.post('v1/session', { data: { user, password: brokers.password(user) } });
@@ -36,7 +36,7 @@ async function openPage(node, user, fragment) {
   const page = await context.newPage();
   page.on('pageerror', (error) => faults.push(error.stack));
   page.on('console', (message) => /Content.Security.Policy/.test(message.text()) && faults.push(message.text()));
-  page.on('request', (request) => `${new URL(request.url()).origin}/` === node.base || faults.push(request.url()));
+  page.on('request', (request) => new URL(request.url()).origin === new URL(node.base).origin || faults.push(request.url()));
   if (fragment !== undefined) await page.goto(node.base + fragment);
   return page;
 }

@@ -13,7 +13,7 @@ async function lostReplies() {
   await step('a change without a reply has an unknown outcome', async () => {
     await press(page, 'Produce record');
     for (const lose of [(route) => route.abort(), (route) => route.fulfill({ status: 504 })]) {
-      await page.route('**/orders/records', (route) => route.fetch().then(() => lose(route)), { times: 1 });
+      await page.route(/orders\/records\?/, (route) => route.fetch().then(() => lose(route)), { times: 1 });
       await page.fill('[name=value]', 'paid');
       await press(dialog, 'Produce');
       await dialog.getByText('Unknown outcome').waitFor();
@@ -24,7 +24,7 @@ async function lostReplies() {
 
   await step('a change that fails after Escape shows its error', async () => {
     const held = [];
-    await page.route('**/orders/partitions', (route) => held.push(route));
+    await page.route(/orders\/partitions\?/, (route) => held.push(route));
     await press(page, 'Add partitions');
     await press(dialog, 'Add partitions');
     await until('the request', () => held.length);

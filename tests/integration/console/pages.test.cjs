@@ -196,7 +196,7 @@ const steps = {
 
   async 'damaged records'(page) {
     const damage = ['offsets [500, 510) are damaged on disk', MARKUP];
-    await page.route(/v1\/topics(\/payments)?$/, async (route) => {
+    await page.route(/v1\/topics(\/payments)?(\?|$)/, async (route) => {
       const json = await (await route.fetch()).json();
       if (json.topics) json.topics.find((topic) => topic.name === 'payments').partitions_damaged = 1;
       else [json.partitions_damaged, json.partitions[0].damage] = [1, damage];

@@ -26,7 +26,7 @@ async function suite(node, where) {
   await step(`${where}: a search finds records that are not loaded`, async () => {
     await text.fill('refunded');
     await page.getByText('No loaded record matches').waitFor();
-    assert.deepEqual(await search('refunded'), [100, 0, 1]);
+    assert.deepEqual(await search('refunded'), [0, 1, 100]);
     await status('3 found in 1,002 scanned');
     await shot(page, 'search', page.locator('.tabs'));
     assert.deepEqual(await search(MARKUP), [100]);
@@ -37,7 +37,7 @@ async function suite(node, where) {
   await step(`${where}: search options`, async () => {
     await page.getByText('Search options', { exact: true }).press('Enter');
     await page.getByLabel('Match').selectOption('exact');
-    assert.deepEqual(await search('refunded'), [100, 1]);
+    assert.deepEqual(await search('refunded'), [1, 100]);
     await page.getByLabel('Look in').selectOption('value');
     assert.deepEqual(await search('refunded'), [100]);
     await page.getByLabel('Match').selectOption('hex');
@@ -83,7 +83,7 @@ async function suite(node, where) {
       json.gaps.push({ partition: 0, begin: 10, end: 50, reason: 'damaged' });
       await route.fulfill({ json });
     }, { times: 1 });
-    assert.deepEqual(await search('refunded'), [100, 0, 1]);
+    assert.deepEqual(await search('refunded'), [0, 1, 100]);
     await page.getByText('Not searched: offsets 10 to 49 of partition 0 (damaged).').waitFor();
   });
 

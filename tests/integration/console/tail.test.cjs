@@ -144,7 +144,7 @@ async function partitionSuite([node], where) {
       await node.call('DELETE', 'v1/topics/wide');
       await node.call('POST', 'v1/topics', { name: 'wide', partitions: 2 });
       await produce({ partition: 0, value: 'before', timestamp: 1 });
-      await page.route('**/v1/topics/wide', async (route) => {
+      await page.route(/topics\/wide(\?|$)/, async (route) => {
         const json = await (await route.fetch()).json();
         if (offline) Object.assign(json.partitions[1], { error: 'no leader', start_offset: -1, end_offset: -1 });
         await route.fulfill({ json });
@@ -157,7 +157,7 @@ async function partitionSuite([node], where) {
       await produce([0, 1].map((partition) => ({ partition, value: `during ${partition}`, timestamp: 2 + partition })));
       proxyFails = false;
       await shows(['during 1', 'during 0']);
-      await page.unroute('**/v1/topics/wide');
+      await page.unroute(/topics\/wide(\?|$)/);
     });
   }
   await page.unrouteAll({ behavior: 'ignoreErrors' });

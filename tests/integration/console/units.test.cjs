@@ -46,6 +46,32 @@ module.exports = async () => {
       before.map((one) => (one.name === 'retention.ms' ? { ...one, value: '4320000000' } : one)));
   });
 
+  await step('the list shows the retention that applies', async () => {
+    await page.goto('#/topics');
+    for (const [name, config, shown] of [['hours', 'retention.ms=25h', '25 hours'], ['odd', 'retention.ms=1001ms', '1,001 ms'],
+      ['decimal', 'retention.bytes=1.5GB', '1.5 GB per partition'], ['none', 'retention.bytes=0b', 'keeps nothing']]) {
+      node.varve('topic', 'create', name, '--config', config);
+      await page.getByRole('row', { name: `${name} 1 1 1 ${shown} 0` }).waitFor();
+    }
+    await shot(page, 'topics-retention');
+    await page.goto('#/topics/hours/settings');
+    await press('Edit retention.bytes');
+    await page.getByLabel('Value').fill('0b');
+    await press('Preview');
+    await page.getByText('Records will be deleted as soon as possible').waitFor();
+  });
+
+  await step('a compacted topic says that retention has no effect', async () => {
+    await node.call('POST', 'v1/topics', { name: 'stock', config: { 'cleanup.policy': 'compact' } });
+    await page.goto('#/topics/stock/settings');
+    await page.getByRole('row', { name: /^retention.ms It has no effect on this topic/ }).getByRole('button').click();
+    await page.getByLabel('Value').fill('25h');
+    await press('Preview');
+    await page.getByRole('dialog').getByText('25 hours', { exact: true }).waitFor();
+    await page.getByRole('dialog').getByText('It has no effect on this topic').waitFor();
+    await shot(page, 'setting-without-effect');
+  });
+
   await step('units mean what they mean in the command', async () => {
     for (const [name, texts] of Object.entries({
       'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000ms', '-1', 'Forever', '0s'],
