@@ -125,9 +125,9 @@ export function resendDeadLetters(queue, done) {
       stop.hidden = true;
     }
     done(resendText(total));
-  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Other groups that read the topic get it too.'),
-  h('div', {}, `A letter without its job, or of another queue, is skipped. It stays in ${queue.dead_letter_topic}, and no longer counts as dead.`),
-  queue.uncopied ? warning(`Dead letters that are not copied yet, and are left for a later resend: ${count(queue.uncopied)}.`) : '', progress);
+  }, h('div', {}, 'Each dead letter becomes a new job at the end of its topic. Only this queue gets it.'),
+  h('div', {}, `A letter without its job, or of another queue, is skipped. It no longer counts as dead, and ${queue.dead_letter_topic} may then delete it.`),
+  progress);
 }
 
 /** @param {Queue} queue */

@@ -90,7 +90,7 @@ export function queuePage(signal, name) {
   const status = poll(signal, async () => {
     queue = await request(queuePath(name), { signal });
     remove.disabled = settings.element.hidden = false;
-    resend.disabled = !queue.dead_letter_topic || (queue.dead !== null && queue.dead === queue.uncopied);
+    resend.disabled = !queue.dead_letter_topic || queue.dead === 0;
     settings.update(queue.config);
     findings.update();
     show(content, stack(stats({

@@ -38,7 +38,8 @@ module.exports = async () => {
     await edit('copy.record.enable', 'true');
     await dialog.waitFor({ state: 'detached' });
     await press(page, 'Resend dead letters');
-    await dialog.getByText('is skipped. It stays in mail-dead, and no longer counts').waitFor();
+    await dialog.getByText('is skipped. It no longer counts as dead, and mail-dead may then delete it').waitFor();
+    await shot(page, 'letters-resend');
     await press(dialog, 'Resend');
     await page.getByText('Resent: 0. Skipped, because they hold no job of this queue or were refused: 1.').waitFor();
   });
@@ -52,13 +53,10 @@ module.exports = async () => {
     assert.equal((await node.call('GET', 'v1/queues/mail')).dead_letter_topic, 'mail-dead');
   });
 
-  await step('a resend leaves uncopied letters, and a reset drops them', async () => {
+  await step('a reset drops uncopied letters', async () => {
     // This worker may not write to the dead-letter topic.
     await node.call('POST', 'v1/acls', { acls: ['topic', 'group'].map((resource) => ({ principal: 'nobody', operation: 'read', resource, name: 'mail' })) });
     await reject('nobody', 2, 1);
-    await press(page, 'Resend dead letters');
-    await dialog.getByText('left for a later resend: 1.').waitFor();
-    await shot(page, 'letters-resend');
     await page.goto('#/groups/mail');
     await press(page, 'Reset offsets');
     await dialog.getByLabel('Reset to').selectOption('latest');

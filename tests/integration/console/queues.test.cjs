@@ -71,12 +71,17 @@ const steps = {
     await shows(page, [0, 5, 0, 1, 0]);
   },
 
-  async 'the record of resent letters cannot be deleted'({ page, dialog }) {
-    await page.goto(`#/groups/${encodeURIComponent(`__resend.${NAME}`)}`);
-    await page.getByText('records which dead letters were resent').waitFor();
-    await press(page, 'Delete');
-    await press(dialog, 'Delete group');
-    await dialog.getByText('delete the queue first').waitFor();
+  async 'the record of resent letters is not listed, and neither group can be deleted'({ page, dialog }) {
+    await page.goto('#/groups');
+    await page.getByRole('link', { name: NAME, exact: true }).waitFor();
+    assert.equal(await page.getByText('__resend').count(), 0);
+    for (const [group, note] of [[NAME, 'This is a share group'], [`__resend.${NAME}`, 'records which dead letters were resent']]) {
+      await page.goto(`#/groups/${encodeURIComponent(group)}`);
+      await page.getByText(note).waitFor();
+      await press(page, 'Delete');
+      await press(dialog, 'Delete group');
+      await dialog.getByText('delete the queue first').waitFor();
+    }
     await page.goto(`#/${PATH}`);
     await shows(page, [0, 5, 0, 1, 0]);
   },
