@@ -36,7 +36,7 @@ module.exports = async () => {
   });
 
   await step('the figures of a frozen server turn grey before its requests time out', async () => {
-    const isGrey = () => page.locator('.stats').evaluate((stats) => stats.closest('main > .stack > *').computedStyleMap().get('opacity').value < 1);
+    const isGrey = () => page.locator('main > .stack > :has(.stats)').evaluate((totals) => totals.computedStyleMap().get('opacity').value < 1);
     node.process.kill('SIGSTOP');
     const reports = page.getByText(/Waiting for the server.*old: they are from \d{4}-/).filter({ visible: true });
     await reports.first().waitFor();

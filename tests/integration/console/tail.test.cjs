@@ -11,7 +11,7 @@ async function suite(nodes, where) {
   const produce = (value) => node.call('POST', 'v1/topics/events/records', { value });
   const row = (text) => page.locator('.record', { hasText: text });
   let proxyFails = false;
-  await page.route(/\/events\?/, (route) => (proxyFails ? route.fulfill({ status: 502 }) : route.continue()));
+  await page.route(/\/events\?.*follow=/, (route) => (proxyFails ? route.fulfill({ status: 502 }) : route.continue()));
   async function restart(signal) {
     await Promise.all(nodes.map((one) => one.stop(signal)));
     await alert('Reconnecting');
@@ -119,7 +119,7 @@ async function partitionSuite([node], where) {
     `${await page.locator('[data-label=Value]').allTextContents()}` === `${wanted}`);
   const produce = (records) => node.call('POST', 'v1/topics/wide/records', records);
   let proxyFails = false;
-  await page.route(/\/events\?/, (route) => (proxyFails ? route.fulfill({ status: 502 }) : route.continue()));
+  await page.route(/\/events\?.*follow=/, (route) => (proxyFails ? route.fulfill({ status: 502 }) : route.continue()));
   const interrupted = () => page.getByRole('alert').filter({ hasText: 'status 502' }).waitFor();
 
   await step(`${where}: the tail keeps the newest records of all partitions`, async () => {
