@@ -41,7 +41,8 @@ struct IdleGroupRig {
   std::function<void()> restart;
   std::function<BrokerCounters()> counters;  // of the coordinator
 
-  // A group that is not packed takes more than 1,200 bytes even without offsets.
+  // A group that is not packed takes more than 1,200 bytes even without offsets. The
+  // packed groups of these tests take about 700.
   void await_packing(std::uint64_t bytes_max = 1200) const {
     clock.advance(2min);
     REQUIRE(comes_true([&] {
@@ -93,7 +94,7 @@ inline void check_packed_group_changes(const IdleGroupRig& rig) {
     REQUIRE(calls.ask(commit_of_all(name, 3, 3)).error == Errc::none);
   REQUIRE(calls.commit({"of-u"}, 0, {"u", 0}) == Errc::none);
   REQUIRE(calls.commit({"changed"}, 0, {"u", 0}) == Errc::none);
-  rig.await_packing(800);
+  rig.await_packing(740);
 
   CHECK(calls.ask(DeleteGroup{"deleted"}) == Errc::none);
   CHECK(calls.commit({"used-and-deleted"}, 1) == Errc::none);
@@ -121,7 +122,7 @@ inline void check_packed_groups_are_rewound(const IdleGroupRig& rig) {
   for (int i = 0; i < 230; ++i)
     commits.push_back(calls.send(commit_of_all(fmt::format("g{}", i), 2, i % 10 == 0 ? 1 : 3)));
   for (auto& one : commits) REQUIRE(one.get().error == Errc::none);
-  rig.await_packing(800);
+  rig.await_packing(740);
   const Uuid topic = calls.service().catalog().topic("t")->id;
   REQUIRE(calls.ask(RewindOffsets{{"t", 1}, topic, 2}) == Errc::none);
   for (int i = 0; i < 230; ++i)
@@ -141,7 +142,7 @@ inline void check_idle_groups_are_evicted(const IdleGroupRig& rig) {
   calls.ask(CommitOffsets{{"behind-the-start"}, {{{"t", 0}, 0}, {{"t", 1}, 2}}});
   int starts = 0;
   const auto start_service = [&] {
-    rig.await_packing(800);
+    rig.await_packing(740);
     return calls.ask(commit_of_all(fmt::format("cache-{}", starts++), 2, 0)).error;
   };
   while (starts < 100 && start_service() == Errc::none) continue;

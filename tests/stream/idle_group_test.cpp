@@ -117,6 +117,25 @@ TEST_CASE("idle groups: packed offsets expire one by one") {
   CHECK(suite::group_count(rig) == 0);
 }
 
+TEST_CASE("idle groups: a failed packing or deletion loses nothing, and is repeated") {
+  Rig rig(suite::set_quick_expiry);
+  rig.create();
+  REQUIRE(rig.commit({"packed"}, 0) == Errc::none);
+  idle_rig(rig).await_packing();
+  REQUIRE(rig.commit({"g"}, 0) == Errc::none);
+  rig.volume->folder("_groups")->inject({.times = UINT32_MAX});
+  rig.clock->advance(2min);
+  CHECK(rig.ask(DeleteGroup{"packed"}) == Errc::coordinator_not_available);
+  const std::uint64_t errors = rig.service().counters().storage_errors;
+  REQUIRE(comes_true([&] { return rig.service().counters().storage_errors > errors; }));
+  rig.volume->clear_faults();
+  idle_rig(rig).await_packing(740);
+  rig.cut_power();
+  CHECK(suite::offsets_of(rig, "g") == "0");
+  CHECK(suite::offsets_of(rig, "packed") == "0");
+  CHECK(rig.ask(DeleteGroup{"packed"}) == Errc::none);
+}
+
 TEST_CASE("idle groups: the offsets topic has packed groups, within its memory") {
   Rig rig(suite::set_quick_expiry);
   rig.create();

@@ -166,6 +166,11 @@ TEST_CASE("cluster suite: a rewind reaches packed groups", "[cluster][suite]") {
   suite::check_packed_groups_are_rewound(rig.for_idle_groups());
 }
 
+TEST_CASE("cluster suite: only groups without records are evicted", "[cluster][suite]") {
+  ClusterRig rig(suite::set_small_group_memory);
+  suite::check_idle_groups_are_evicted(rig.for_idle_groups());
+}
+
 TEST_CASE("cluster suite: groups are packed only at protocol level 6", "[cluster][suite]") {
   ClusterRig rig(suite::set_quick_expiry);
   rig.create();
