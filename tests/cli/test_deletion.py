@@ -181,6 +181,27 @@ class SingleNode(DeletionTest):
         self.refused("group delete g --dry-run", "varve group list")
         self.rehearse("topic delete -r ol.", "topic 'old'", self.output_of("topic list old"))
 
+    def test_groups_by_pattern_and_idle_time(self) -> None:
+        self.varve("produce prices", "a\n")
+        for name in ("cache-1", "cache-2", "old-cache-3"):
+            self.varve(f"group reset {name} --topic prices --to start")
+        self.varve("queue create cache-jobs")
+        groups = self.output_of("group list")
+        before = groups()
+        kept = self.varve("group delete -r cache-.* --idle 1d").stderr
+        self.assertIn("kept 2 groups used more recently", kept)
+        self.assertIn("kept 1 group of queues", kept)
+        self.assertIn("no group's whole name", self.varve("group delete -r cache --idle 1d").stderr)
+        self.refused("group delete -r cache", "no group's whole name")
+        self.refused("group delete -r cache-( --idle 1d", "not a regular expression", 2)
+        self.refused("group delete cache-1 --idle 7", "7d", 2)
+        self.assertEqual(groups(), before)
+        _, printed = self.rehearse("group delete -r cache-.* --idle 0 --json", "2 groups", groups)
+        self.assertEqual([json.loads(line) for line in printed.splitlines()],
+                         [{"group": name, "deleted": True} for name in ("cache-1", "cache-2")])
+        self.rehearse("group delete old-cache-3 --idle 1ms", "1 group", groups)
+        self.varve("queue delete cache-jobs")
+
     def test_http_does_not_guess(self):
         self.varve("produce web", "a\n")
         url = f"http://{self.server.addresses['http']}/v1/topics/web"

@@ -77,7 +77,8 @@ void set_topic_report(const Call& call, const wire::VarveTopicsRequest& request,
 wire::VarveGroupsResponse::Group to_wire_group(const stream::GroupReport& group) {
   return {.name = group.name,
           .state = std::string(stream::to_text(group.state)),
-          .is_share = group.is_share};
+          .is_share = group.is_share,
+          .idle_ms = group.idle_ms};
 }
 
 void add_group_details(const stream::GroupReport& group, wire::VarveGroupsResponse::Group& answer) {

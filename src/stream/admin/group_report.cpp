@@ -35,7 +35,7 @@ std::string GroupReport::why_no_topics() const {
 GroupReport report_group(MeasuredGroup group, const Viewer& viewer) {
   const GroupDescription& described = group.description;
   GroupReport report{described.group, described.error, described.state,
-                     described.protocol_type == "share"};
+                     described.protocol_type == "share", described.idle_ms};
   for (const MemberDescription& member : described.members)
     report.members.push_back(report_member(described, member, viewer));
   // During a rebalance, the members of a classic group do not tell their topics.

@@ -25,6 +25,7 @@ struct VARVE_EXPORT GroupReport {
   Errc error = Errc::none;  // the coordinator's; nothing below is known then
   GroupState state = GroupState::dead;
   bool is_share = false;
+  std::int64_t idle_ms = -1;  // as in GroupDescription
   std::vector<MemberReport> members{};
   std::vector<PartitionLag> partitions{};  // sorted; in the topics that the viewer may see
   Total lag{};
