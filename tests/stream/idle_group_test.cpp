@@ -53,6 +53,21 @@ TEST_CASE("idle groups: a rewind reaches packed groups") {
   suite::check_packed_groups_are_rewound(idle_rig(rig));
 }
 
+TEST_CASE("idle groups: only a certain loss unpacks offsets that were always beyond the end") {
+  Rig rig(suite::set_quick_expiry);
+  rig.create();
+  REQUIRE(rig.commit({"g"}, 9) == Errc::none);
+  idle_rig(rig).await_packing();
+  rig.options.expiration_interval = 1h;
+  rig.restart();
+  RewindOffsets request{{"t", 0}, rig.service().catalog().topic("t")->id, 0};
+  REQUIRE(rig.ask(request) == Errc::none);
+  CHECK(rig.service().counters().group_memory_bytes < 1200);
+  request.loss = RewindOffsets::Loss::certain;
+  REQUIRE(rig.ask(request) == Errc::none);
+  CHECK(suite::offsets_of(rig, "g") == "0");
+}
+
 TEST_CASE("idle groups: only groups whose records are all deleted are evicted") {
   Rig rig(suite::set_small_group_memory);
   suite::check_idle_groups_are_evicted(idle_rig(rig));
@@ -123,7 +138,8 @@ TEST_CASE("idle groups: a failed packing or deletion loses nothing, and is repea
   REQUIRE(rig.commit({"packed"}, 0) == Errc::none);
   idle_rig(rig).await_packing();
   REQUIRE(rig.commit({"g"}, 0) == Errc::none);
-  rig.volume->folder("_groups")->inject({.times = UINT32_MAX});
+  for (const char* name : {"_groups", "_journal"})
+    rig.volume->folder(name)->inject({.times = UINT32_MAX});
   rig.clock->advance(2min);
   CHECK(rig.ask(DeleteGroup{"packed"}) == Errc::coordinator_not_available);
   const std::uint64_t errors = rig.service().counters().storage_errors;

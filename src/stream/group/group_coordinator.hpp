@@ -202,7 +202,8 @@ class GroupCoordinator {
   mutable std::mutex mutex_;
   Entries entries_;
   PackedGroups packed_;  // no name is in both
-  // For each existing partition that a packed group has had an offset in: the greatest one.
+  // For each existing partition that a packed group has had an offset in: the greatest one that
+  // was within the log when it was committed.
   Positions greatest_packed_;
   bool has_dropped_topic_ = false;  // so a packed group may have no offset left
   Clock::time_point next_packing_{};

@@ -205,8 +205,7 @@ Store::Changes GroupOffsets::complete(const std::string& group, std::int64_t pro
 Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffsets& request) const {
   const TopicPartition& partition = request.partition;
   const auto is_lost = [&](const std::optional<StoredOffset>& value) {
-    return value && value->topic_id == request.topic_id && value->offset > request.end &&
-           (!value->beyond_end || request.loss == RewindOffsets::Loss::certain);
+    return value && value->is_lost_in(request);
   };
   std::map<std::string, std::optional<StoredOffset>> latest;
   const auto add = [&](const GroupKey& key, const std::optional<StoredOffset>& value) {

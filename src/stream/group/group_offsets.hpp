@@ -55,6 +55,11 @@ struct VARVE_EXPORT StoredOffset {
   std::int64_t expire_time_ms = -1;  // if the commit had its own retention time
   bool beyond_end = false;           // it was beyond the log's end when it was committed
 
+  // Whether a rewind of its partition moves it.
+  bool is_lost_in(const RewindOffsets& request) const {
+    return topic_id == request.topic_id && offset > request.end &&
+           (!beyond_end || request.loss == RewindOffsets::Loss::certain);
+  }
   std::string encode() const;
   static std::optional<StoredOffset> decode(std::string_view value);
 };

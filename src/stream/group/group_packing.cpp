@@ -106,9 +106,10 @@ bool GroupCoordinator::add_packed(const std::string& name, const AnyGroup& group
     auto greatest = greatest_packed_.find(key);
     if (greatest == greatest_packed_.end()) {
       if (ports_.topic_id(partition) != stored.topic_id) return has_dropped_topic_ = true;
-      greatest = greatest_packed_.emplace(key, Position{partition.topic, stored.offset}).first;
+      greatest = greatest_packed_.emplace(key, Position{partition.topic, INT64_MIN}).first;
     }
-    greatest->second.offset = std::max(greatest->second.offset, stored.offset);
+    if (!stored.beyond_end)
+      greatest->second.offset = std::max(greatest->second.offset, stored.offset);
     packed.used_ms = std::max(packed.used_ms, stored.commit_time_ms);
     if (stored.expire_time_ms >= 0)
       packed.first_expiry_ms = std::min(packed.first_expiry_ms, stored.expire_time_ms);
@@ -202,13 +203,15 @@ Errc GroupCoordinator::prepare_change(const std::string& group) {
 std::optional<std::string> GroupCoordinator::unpack_beyond(const RewindOffsets& request,
                                                            const std::string& from) {
   const auto greatest = greatest_packed_.find({request.topic_id, request.partition.partition});
-  if (greatest == greatest_packed_.end() || greatest->second.offset <= request.end) return {};
+  if (greatest == greatest_packed_.end()) return {};
+  if (request.loss != RewindOffsets::Loss::certain && greatest->second.offset <= request.end)
+    return {};
   std::size_t count = 0;
   for (auto next = packed_.lower_bound(from); next != packed_.end();) {
     const auto packed = next++;
     bool is_beyond = false;
     visit_packed(packed->first, [&](const TopicPartition& partition, const StoredOffset& stored) {
-      is_beyond = partition == request.partition && stored.offset > request.end;
+      is_beyond = partition == request.partition && stored.is_lost_in(request);
       return partition < request.partition;
     });
     if (!is_beyond) continue;

@@ -25,6 +25,7 @@ void GroupCoordinator::rewind_from(const RewindOffsets& request,
   if (auto next = unpack_beyond(request, from.value_or(""))) {
     done = [this, request, next = std::move(next), last = std::move(done)](const Status& round) {
       if (!round.ok()) return last(round);
+      if (const Errc error = table_.refusal(); error != Errc::none) return last({error});
       table_.write({}, [this, request, next, last](const Status& barrier) {
         barrier.ok() ? rewind_from(request, next, last) : last(barrier);
       });
