@@ -27,7 +27,7 @@ struct QuorumClient final : stream::ServiceCalls {
   }
   // The message of the refusal. No write before it may be acknowledged.
   std::string refusal() {
-    Status status;
+    stream::Status status;
     REQUIRE(comes_true([&] {
       status = produce(stream::batch_of({"refused"})).status;
       return status.ok() || (status.code == stream::Errc::not_enough_replicas &&
