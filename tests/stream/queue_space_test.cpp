@@ -1,5 +1,6 @@
 #include "stream/format/resent_job.hpp"
 #include "stream/queue_space_suite.hpp"
+#include "stream/way_out_model.hpp"
 
 namespace varve::stream::suite {
 namespace {
@@ -150,6 +151,13 @@ TEST_CASE("queue space: only the topics that a queue creates delete finished job
   CHECK((deletes("new") && deletes("q-dead") && !deletes("old")));
   CHECK_FALSE(
       Broker::open(make_memory_volume(), {.topic_defaults = {{finished_jobs_setting, "true"}}}));
+}
+
+TEST_CASE("way out: remedies end every refusal of a broker, and lose no job", "[stream][disk]") {
+  check_way_out(2, [](std::uint64_t seed) {
+    LocalQueues rig;
+    return WayOutModel(rig, seed).run();
+  });
 }
 
 }  // namespace

@@ -6,6 +6,12 @@ else()
   set_source_files_properties("${folder}/full_replicas_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 
+if(TARGET varve_stream)
+  target_link_libraries(${target} PRIVATE varve_stream)
+else()
+  set_source_files_properties("${folder}/way_out_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
+endif()
+
 set(modules support kafka/clients cluster/clients)
 list(TRANSFORM modules PREPEND "${PROJECT_SOURCE_DIR}/tests/")
 list(JOIN modules ":" modules)
