@@ -41,6 +41,7 @@ module.exports = async () => {
     await dialog.getByText('is skipped. It no longer counts as dead, and mail-dead may then delete it').waitFor();
     await shot(page, 'letters-resend');
     await press(dialog, 'Resend');
+    await dialog.waitFor({ state: 'detached' });
     await page.getByText('Resent: 0. Skipped, because they hold no job of this queue or were refused: 1.').waitFor();
   });
 

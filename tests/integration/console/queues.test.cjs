@@ -67,6 +67,7 @@ const steps = {
     await press(page, 'Resend dead letters');
     await picture(page, 'queue-resend');
     await press(dialog, 'Resend');
+    await dialog.waitFor({ state: 'detached' });
     await page.getByText('Resent: 2.').waitFor();
     await shows(page, [0, 5, 0, 1, 0]);
   },
