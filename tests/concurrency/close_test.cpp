@@ -103,9 +103,8 @@ TEST_CASE("close: of a log that is open for reading only, while it is read and i
     std::atomic<bool> enough{false};
     std::vector<std::thread> readers;
     for (std::uint64_t i = 0; i < 3; ++i) {
-      readers.emplace_back([&, i] {
+      readers.emplace_back([&, i, reader = log.reader({start})]() mutable {
         Random random(i);
-        Reader reader = log.reader({start});
         while (!enough) {
           reader.seek({start + random.below(records)});
           const auto record = reader.next();
