@@ -283,6 +283,8 @@ class BacklogRun {
   // The dead letters are copied once each.
   void finish() {
     crash();
+    // Opening the partition voids the claims that were made before, whose copies then repeat.
+    REQUIRE(rig_.offset(ListOffset::latest).status.ok());
     const std::int64_t dead = model_.jobs().dead;
     const ShareWorker copier(rig_, "t", "b");
     REQUIRE(comes_true([&] {

@@ -55,7 +55,8 @@ const char* PartitionSpace::hold_refusal(std::int64_t ahead) const {
   if (pressure == HoldPressure::always)
     return "a queue's unfinished jobs exceed the topic's retention.bytes; run its workers, raise "
            "that limit, or run 'varve queue delete'; 'varve health' names the queue";
-  if (pressure == HoldPressure::in_headroom && budget_->available() - ahead < budget_->headroom())
+  if (pressure == HoldPressure::in_headroom && has_queue_ &&
+      budget_->available() - ahead < budget_->headroom())
     return "disk space is low, and a queue or group of this topic keeps much of it; run its "
            "workers, resend or trim its dead letters, or delete it; 'varve health' names it";
   return nullptr;

@@ -55,7 +55,8 @@ class PartitionSpace final : public SpaceMeter {
   std::atomic<std::int64_t> log_bytes_{0};
   std::atomic<std::int64_t> overdraft_bytes_{0};
   std::atomic<std::int64_t> unreviewed_bytes_{0};
-  std::atomic<HoldPressure> pressure_{HoldPressure::none};
+  // Before the first verdict, as after a restart, a queue must not take the headroom.
+  std::atomic<HoldPressure> pressure_{HoldPressure::in_headroom};
   std::atomic<bool> has_queue_{false};
   std::atomic<bool> drains_{false};
   std::atomic<bool> evictable_{false};
