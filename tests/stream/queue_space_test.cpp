@@ -109,6 +109,107 @@ TEST_CASE("queue space: compaction keeps a resent job apart from the records of 
   CHECK(rig.work("q").at(1) == "a=a-old");
 }
 
+TEST_CASE("queue space: other readers get a resent job as a marker, whose offset they commit") {
+  LocalQueues rig;
+  rig.create_queue("t", "t");
+  REQUIRE(rig.produce(batch_of({"ann"})).status.ok());
+  rig.fail_all("t");
+  REQUIRE(rig.resend("t").resent == 1);
+  const BatchHeader header = parse_batch_header(rig.fetch(1).batches).value();
+  CHECK((header.control() && header.base_offset == 1 && header.count == 1));
+}
+
+TEST_CASE("queue space: a later queue does not delete the resent jobs of a deleted one") {
+  LocalQueues rig;
+  rig.create_queue("q", "q");
+  rig.write_mib(3, "q");
+  rig.fail_all("q");
+  REQUIRE(comes_true([&] { return rig.resend("q").remaining == 0; }));
+  rig.delete_queue("q");
+  rig.create_queue("q2", "q");
+  rig.work("q2");
+  CHECK(TopicReplicas{[&] { return rig.nodes(); }, "q"}.all_keep(12));
+  rig.create_queue("q", "q");
+  CHECK(rig.work("q").size() >= 12);
+}
+
+TEST_CASE("queue space: letters that another queue's resend has skipped are not deleted") {
+  LocalQueues rig;
+  rig.create_queue("b", "b");
+  rig.create_queue("a", "a");
+  rig.broker().configure_group("a", {{letters_setting, "b-dead"}}).value();
+  rig.write_mib(3, "a");
+  rig.fail_all("a");
+  REQUIRE(comes_true([&] { return rig.resend("b").remaining == 0; }));
+  rig.broker().configure_group("a", {{letters_setting, "a-dead"}}).value();
+  CHECK(TopicReplicas{[&] { return rig.nodes(); }, "b-dead"}.all_keep(0));
+  rig.broker().configure_group("a", {{letters_setting, "b-dead"}}).value();
+  CHECK(rig.resend_and_work("a") == 12);
+}
+
+TEST_CASE("queue space: finished jobs that fill the disk are a finding, whose remedy frees it") {
+  LocalQueues rig;
+  rig.create();
+  rig.create_queue("q", "t");
+  rig.fill();
+  rig.work("q");
+  REQUIRE(comes_true([&] { return rig.finding("hold-growing", "t").has_value(); }));
+  CHECK(rig.finding("hold-growing", "t")->remedy.find("delete.finished.jobs=true") !=
+        std::string::npos);
+  rig.set("t", finished_jobs_setting, "true");
+  rig.expect_accepted("t");
+  CHECK(comes_true([&] { return !rig.finding("hold-growing", "t"); }));
+}
+
+TEST_CASE("queue space: a group that keeps resent letters stops the producers of the jobs") {
+  LocalQueues rig;
+  rig.create_queue("mail", "mail");
+  REQUIRE(rig.commit({"alert"}, 0, {"mail-dead", 0}) == Errc::none);
+  for (int round = 0; round < 4; ++round) {
+    rig.write_mib(3, "mail");
+    rig.fail_all("mail");
+    rig.resend_and_work("mail");
+  }
+  REQUIRE(comes_true([&] {
+    const auto warning = rig.finding("hold-growing", "mail");
+    return warning && warning->cause.starts_with("group 'alert'");
+  }));
+  rig.create();
+  REQUIRE(comes_true([&] {
+    rig.offer(rig.quarter_mib);
+    return rig.finding("hold-blocking", "mail").has_value();
+  }));
+  rig.write_until_refused("mail");
+  rig.broker().remove_group("alert").value();
+  rig.expect_accepted("mail");
+}
+
+TEST_CASE("queue space: one delayed job does not count as a backlog") {
+  LocalQueues rig;
+  rig.create("t", 1, {{"retention.bytes", "4000000"}});
+  rig.create_queue("q", "t");
+  REQUIRE(rig.produce(batch_of({"late"})).status.ok());
+  {
+    auto worker = rig.broker().share_consumer({"t"}, {"q"}).value();
+    worker.release_after(worker.next(patience).value().value().location(), 1h).value();
+  }
+  for (int round = 0; round < 8; ++round) {
+    rig.write_mib(1);
+    REQUIRE(rig.work("q").size() == 4);
+  }
+  CHECK_FALSE(comes_true([&] { return rig.finding("hold-blocking", "t").has_value(); }, 4s));
+}
+
+TEST_CASE("queue space: letters that wait for a deleted topic can be resent") {
+  LocalQueues rig;
+  rig.create_queue("t", "t");
+  rig.broker().remove_topic("t-dead").value();
+  REQUIRE(rig.produce(batch_of({"ann"})).status.ok());
+  rig.work("t", Disposition::reject);
+  CHECK(rig.resend_and_work("t") == 1);
+  CHECK(rig.resend("t").status.code == Errc::unknown_topic_or_partition);
+}
+
 TEST_CASE("queue space: a producer cannot mark a batch as resent") {
   LocalQueues rig;
   rig.create();

@@ -142,9 +142,11 @@ Result<void> alter_queue(QueueClient& client, const QueueRequest& request, Repor
 Result<void> delete_queue(QueueClient& client, const QueueRequest& request, Report& report) {
   const std::string& name = request.name;
   const std::string what = fmt::format("cannot delete queue '{}'", name);
-  announce(request.dry_run,
-           fmt::format("delete queue '{}' at {} with its settings and progress, but no topic", name,
-                       client.connection().broker_list()));
+  announce(
+      request.dry_run,
+      fmt::format("delete queue '{}' at {} with its settings and progress, but no topic; 'varve "
+                  "disk' shows the space that its topics keep, and 'varve topic delete' frees it",
+                  name, client.connection().broker_list()));
   if (request.dry_run) {
     const auto queue = client.describe(name);
     if (!queue) return queue.error();

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "stream/admin/finished_jobs.hpp"
 #include "stream/admin/queue_status.hpp"
 #include "stream/admin/topic_replication.hpp"
 #include "stream/base/executor.hpp"
@@ -94,7 +95,10 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
     const bool exists = group.status.ok();
     if (!exists && group.status.code != Errc::group_id_not_found) return finish(group.status);
     if (change_.kind == QueueChange::Kind::remove) {
-      if (exists) return service_.send(DeleteGroup{change_.name}, next(&QueueChanger::on_deleted));
+      if (!group.members.empty()) return finish({Errc::non_empty_group});
+      if (exists)
+        return service_.send(DescribeShareGroup{resend_group_of(change_.name)},
+                             next(&QueueChanger::on_resends));
       if (has_share_settings(service_.catalog(), change_.name)) return on_deleted(Errc::none);
     }
     if (!exists && !creates()) return finish(unknown_queue(change_.name));
@@ -261,6 +265,25 @@ class QueueChanger : public std::enable_shared_from_this<QueueChanger> {
   }
   Status already_exists() const {
     return {Errc::invalid_request, fmt::format("the queue '{}' exists already", change_.name)};
+  }
+
+  void on_resends(const ShareGroupDescription& resends) {
+    if (resends.status.code == Errc::group_id_not_found) return delete_progress({});
+    if (!resends.status.ok()) return finish(resends.status);
+    describe_queues(service_, {change_.name}, next(&QueueChanger::on_last_jobs));
+  }
+
+  // A queue of another name would pass the resent jobs, whose letters may be gone, and delete them.
+  void on_last_jobs(const std::vector<QueueDescription>& described) {
+    const QueueDescription& queue = described.front();
+    if (!queue.status.ok()) return finish(queue.status);
+    if (queue.counts().lag == 0) return delete_progress({});
+    keep_finished_jobs(service_.catalog(), queue.topics(), next(&QueueChanger::delete_progress));
+  }
+
+  void delete_progress(const Status& kept) {
+    if (!kept.ok()) return finish(kept);
+    service_.send(DeleteGroup{change_.name}, next(&QueueChanger::on_deleted));
   }
 
   // The settings go last, because they let a repeated deletion find what is left. The resend group

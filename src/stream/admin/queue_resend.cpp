@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "stream/admin/finished_jobs.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/format/resent_job.hpp"
 #include "stream/share/acquired_records.hpp"
@@ -63,11 +64,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
       return finish({Errc::invalid_request,
                      "the queue's dead letters do not contain their jobs, because "
                      "errors.deadletterqueue.copy.record.enable is false"});
-    const TopicPtr topic = service_.catalog().topic(name);
-    if (!topic)
-      return finish({Errc::unknown_topic_or_partition,
-                     fmt::format("the dead-letter topic '{}' does not exist", name)});
-    from_.topic = topic->id;
+    if (const TopicPtr topic = service_.catalog().topic(name)) from_.topic = topic->id;
     measure(&DeadLetterResender::on_measured);
   }
 
@@ -139,6 +136,10 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
   }
 
   void choose_partition() {
+    if (from_.topic == Uuid() && result_.resent == 0)
+      return finish({Errc::unknown_topic_or_partition,
+                     fmt::format("the dead-letter topic '{}' does not exist",
+                                 step_.queue.dead_letter_topic)});
     for (const QueuePartition& one : copied_) {
       const std::int64_t available = remaining_in(one) - one.jobs.value_or(ShareJobs()).running;
       wanted_ = static_cast<std::int32_t>(std::min<std::int64_t>(
@@ -186,6 +187,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
         break;
       }
       if (job.group != step_.queue.name || (!record.key && !record.value && job.headers.empty())) {
+        passes_others_ = passes_others_ || job.group != step_.queue.name;
         skip(offset);
         continue;
       }
@@ -254,6 +256,15 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
       ++result_.resent;
       judge(sent_[i], ShareVerdict::accept);
     }
+    if (!passes_others_) return store_verdicts({});
+    // Their own group may not name this topic now, and then holds nothing in it.
+    keep_finished_jobs(service_.catalog(), {step_.queue.dead_letter_topic},
+                       next(&DeadLetterResender::store_verdicts));
+  }
+
+  void store_verdicts(const Status& kept) {
+    note(kept);
+    if (!kept.ok()) verdicts_.clear();
     session_->close(std::move(verdicts_), next(&DeadLetterResender::on_finished));
   }
 
@@ -279,6 +290,7 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
   std::vector<QueuePartition> copied_;
   ShareId from_;
   std::int32_t wanted_ = 0;
+  bool passes_others_ = false;  // it has skipped a record that is not a letter of this queue
   std::shared_ptr<ShareSession> session_;
   std::vector<ShareVerdicts> verdicts_;
   std::vector<std::int64_t> sent_;  // the letter of each job that is being appended

@@ -39,7 +39,10 @@ Result<void> append_resent_job(const StoredView& stored, std::string_view queue,
   VARVE_TRY_ASSIGN(const auto record, records.next());
   const std::string prefix = resent_key_prefix(queue);
   if (!record || !record->key || !text(*record->key).starts_with(prefix)) {
-    append_gap(header.base_offset, header.end_offset(), leader_epoch, out);
+    // librdkafka commits the offset of a marker, but not that of an empty batch.
+    Buffer marker = make_marker({}, /*commit=*/true, header.max_timestamp, 0);
+    place_batch(marker.data(), header.base_offset, leader_epoch);
+    out.insert(out.end(), marker.begin(), marker.end());
     return {};
   }
   std::optional<Bytes> key;

@@ -18,7 +18,7 @@ Result<Buffer> encode_job(const Record& job, Timestamp now);
 VARVE_EXPORT Result<Buffer> encode_resent_job(std::string_view queue, const Record& job,
                                               Timestamp now);
 
-// Appends to `out` what a fetch gets for that batch: the job if it is for `queue`, or else a gap.
+// Appends to `out` what a fetch gets for that batch: the job if it is for `queue`, or else a marker.
 VARVE_EXPORT Result<void> append_resent_job(const StoredView& stored, std::string_view queue,
                                             std::int32_t leader_epoch, Buffer& out);
 

@@ -51,7 +51,9 @@ void judge_owner_total(const OwnedBacklog& one, const OwnerTotal& total, const D
   if (total.letter_bytes != 0) keeps += fmt::format(" ({} of dead letters)", total.letter_bytes);
   const std::string& topic = one.partition.topic;
   const auto finding = [&](const Check& check, const std::string& cause) {
-    return Finding(check, cause, std::string(rule_of(one.kind).remedy), {topic});
+    std::string remedy(rule_of(one.kind).remedy);
+    if (one.kind == HoldKind::group) remedy += "; if it finds no records, run 'varve group reset'";
+    return Finding(check, cause, std::move(remedy), {topic});
   };
   if (is_large)
     verdict.headroom_finding = finding(

@@ -4,19 +4,41 @@
 #include <functional>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "stream/node/broker_node.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 #include "stream/share/resend_group.hpp"
+#include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-std::int64_t start_of_group(const auto& starts, const std::string& group, const ShareId& id) {
+std::int64_t value_of_group(const auto& starts, const std::string& group, const ShareId& id) {
   const auto known = starts.find(group);
   if (known == starts.end()) return 0;
   const auto start = known->second.find(id);
   return start != known->second.end() ? start->second : 0;
+}
+
+// Whether the topic keeps its finished jobs only for lack of delete.finished.jobs.
+bool could_delete_finished(const Catalog& catalog, const TopicMetadata& topic) {
+  TopicConfig config = topic.config;
+  if (!config.emplace(finished_jobs_setting, "true").second) return false;
+  const auto settings =
+      resolve_settings(config, catalog.options(), any_replicas, catalog.topic_overrides());
+  return settings && settings->deletes_finished;
+}
+
+Finding finished_jobs_finding(const std::string& topic, std::int64_t size) {
+  return {
+      {"hold-growing", Severity::warning},
+      fmt::format("topic '{}' keeps {} bytes of jobs that its queues have finished", topic, size),
+      fmt::format("run 'varve topic alter {} --config delete.finished.jobs=true', or give the "
+                  "topic a retention if they are still needed",
+                  topic),
+      {topic}};
 }
 
 }  // namespace
@@ -60,23 +82,34 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
     };
   }
 
-  // Returns whether any of them could delete a segment.
+  bool takes_much_space(std::int64_t size) const {
+    const DiskBudget& disk = *owner_.context_.disk;
+    return size >= std::max(disk.headroom() / 2, disk.available());
+  }
+
+  // Returns whether the progress of its queues matters.
   bool add_replicas(const std::string& name) {
     const TopicPtr topic = node_.catalog().topic(name);
     bool may_expire = false;
+    std::int64_t size = 0;
     for (std::int32_t index = 0; topic && index < std::ssize(topic->partitions); ++index) {
       const auto partition = node_.find_partition({name, index});
       if (!partition) continue;
       may_expire = may_expire || partition->may_expire();
       replicas_.push_back(
           {{name, index}, topic->id, partition, partition->replica_view().high_watermark});
+      size += partition->backlog(0, replicas_.back().end, false).bytes;
+    }
+    if (topic && takes_much_space(size) && could_delete_finished(node_.catalog(), *topic)) {
+      finished_bytes_[name] = 0;
+      may_expire = true;
     }
     if (may_expire) asked_[name] = topic->id;
     return may_expire;
   }
 
   std::int64_t start_of(const Reader& reader, const Replica& replica) const {
-    return start_of_group(starts_, reader.group, {replica.topic_id, replica.id.partition});
+    return value_of_group(starts_, reader.group, {replica.topic_id, replica.id.partition});
   }
 
   // A reply names its topics, and says nothing about a later topic of the same name.
@@ -86,8 +119,10 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
       is_complete_ = is_complete_ && (error == Errc::none || error == Errc::group_id_not_found);
       for (const ShareProgress& one : all[i].progress) {
         const auto topic = asked_.find(one.partition.topic);
-        if (topic != asked_.end() && one.start > 0)
-          starts_[groups_[i]][{topic->second, one.partition.partition}] = one.start;
+        if (topic == asked_.end() || one.start < 0) continue;
+        const ShareId id{topic->second, one.partition.partition};
+        starts_[groups_[i]][id] = one.start;
+        passed_[groups_[i]][id] = one.end - one.start - one.unfinished;
       }
     }
     std::set<std::string> topics;
@@ -96,6 +131,8 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
       replica.finished = readers.empty() ? 0 : replica.end;
       for (const Reader& reader : readers)
         replica.finished = std::min(replica.finished, start_of(reader, replica));
+      if (const auto kept = finished_bytes_.find(replica.id.topic); kept != finished_bytes_.end())
+        kept->second += replica.partition->backlog(0, replica.finished, false).bytes;
       if (replica.finished > 0 && replica.partition->has_finished_below(replica.finished))
         topics.insert(replica.id.topic);
       else
@@ -132,6 +169,7 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
       else
         add_no_backlogs(replica);
     }
+    charge_job_topics();
     publish(is_complete_ && others.error == Errc::none);
     for (const Replica& replica : replicas_) {
       replica.partition->follow_holds();
@@ -144,6 +182,14 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
       one.backlog = replica.partition->backlog(start, replica.end, holds);
       if (!holds && one.backlog.kept_bytes != 0)
         unlisted_.push_back({one.kind, one.owner, replica.id.topic, one.backlog.kept_bytes});
+      // Only the unfinished ones count against retention.bytes, so that one delayed job does not.
+      const std::int64_t span = replica.end - start;
+      const std::int64_t passed =
+          value_of_group(passed_, one.owner, {replica.topic_id, replica.id.partition});
+      if (span > 0 && passed > 0)
+        one.backlog.bytes -= static_cast<std::int64_t>(static_cast<double>(one.backlog.bytes) *
+                                                       static_cast<double>(std::min(passed, span)) /
+                                                       static_cast<double>(span));
       backlogs_.push_back(std::move(one));
     };
     for (const Reader& reader : readers_.at(replica.id.topic)) {
@@ -153,7 +199,26 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
     }
     if (other == nullptr || other->offset >= replica.finished) return;
     replica.finished = other->offset;
-    add({HoldKind::group, other->group, replica.id}, other->offset, false);
+    const bool has_letters =
+        std::ranges::all_of(readers_.at(replica.id.topic), &Reader::has_letters);
+    add({HoldKind::group, other->group, replica.id, has_letters}, other->offset, false);
+  }
+
+  // Dead letters are never refused, so the producers of the jobs pay for a group that keeps them.
+  void charge_job_topics() {
+    std::map<std::string, std::set<std::string>> groups;  // by the queue that writes the letters
+    for (const OwnedBacklog& one : backlogs_) {
+      if (one.kind != HoldKind::group) continue;
+      for (const Reader& reader : readers_.at(one.partition.topic))
+        if (reader.has_letters()) groups[reader.queue].insert(one.owner);
+    }
+    for (const Replica& replica : replicas_) {
+      for (const Reader& reader : readers_.at(replica.id.topic)) {
+        if (reader.has_letters()) continue;
+        for (const std::string& group : groups[reader.queue])
+          backlogs_.push_back({HoldKind::group, group, replica.id});
+      }
+    }
   }
 
   // Its producers may still have to pay for what the same queue keeps elsewhere.
@@ -167,6 +232,8 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
   void publish(bool can_judge) {
     Context& context = owner_.context_;
     auto verdicts = judge_holds(backlogs_, *context.disk, context.deletion.evicts_when_full());
+    for (const auto& [topic, size] : finished_bytes_)
+      if (takes_much_space(size)) verdicts[topic].warning = finished_jobs_finding(topic, size);
     const Clock::time_point now = Clock::now();
     owner_.earliest_ =
         now + std::max(pause_, std::min<Clock::duration>(4 * (now - began_), interval));
@@ -192,7 +259,9 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
   std::map<std::string, Uuid> asked_;  // the topics that could delete a segment
   std::vector<std::string> groups_;
   Starts starts_;
-  bool is_complete_ = true;  // the coordinator has described all groups
+  Starts passed_;  // the number of finished records after each start
+  std::map<std::string, std::int64_t> finished_bytes_;  // of large topics that could delete them
+  bool is_complete_ = true;                             // the coordinator has described all groups
   std::vector<OwnedBacklog> backlogs_;
   Holds unlisted_;
 };
@@ -236,7 +305,7 @@ void QueueHolds::add_to(const TopicPartition& id, const Uuid& topic_id, bool wit
   if (found == all.end()) return;
   for (const Reader& reader : found->second) {
     if (!reader.holds_retention || (reader.has_letters() && !with_letters)) continue;
-    const std::int64_t start = start_of_group(starts_, reader.group, {topic_id, id.partition});
+    const std::int64_t start = value_of_group(starts_, reader.group, {topic_id, id.partition});
     holds.push_back({detail::HoldKind::queue, as_offset(start).value, reader.queue});
   }
 }

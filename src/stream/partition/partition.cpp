@@ -294,9 +294,11 @@ Status Partition::admit(std::size_t size, Purpose purpose, std::size_t ahead) co
   if (fits) return {Errc::storage_error, held};
   ++context_.counters.storage_errors;
   if (is_new) return {Errc::storage_error, disk.shortage()};
-  return {Errc::storage_error,
-          "the disk is full, and jobs have used their part of disk.reserve_bytes; run "
-          "'varve queue resend' and the queue's workers in turns, or free disk space"};
+  return {
+      Errc::storage_error,
+      "the disk is full, and jobs have used their part of disk.reserve_bytes; run "
+      "'varve queue resend' and the queue's workers in turns; if its topics keep finished jobs, "
+      "set delete.finished.jobs=true for them, or free other disk space"};
 }
 
 ProduceResult Partition::produced(const BatchHeader& header,

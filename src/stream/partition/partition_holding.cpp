@@ -96,8 +96,7 @@ Result<void> Partition::apply_retention() {
   retention_bytes_ = static_cast<std::int64_t>(retention().bytes);
   retention_age_ = retention().age;
   deletes_finished_ = settings_->deletes_finished && !state_.archive();
-  space_->set_queue(queue_use_.is_read,
-                    queue_use_.has_letters || (queue_use_.is_read && deletes_finished_));
+  space_->set_queue(queue_use_.is_read, queue_use_.has_letters || deletes_finished_);
   const bool deletes = has_retention() || state_.archive();
   if (deletes && !pin_) VARVE_TRY(pin_log_start());
   move_pin();

@@ -35,6 +35,7 @@ void PartitionSpace::configure(const TopicSettings& settings) {
   const std::uint64_t limit = evictable_ ? settings.retention.bytes : 0;
   segment_bytes_max_ =
       static_cast<std::int64_t>(limit == 0 ? largest : std::clamp(limit / 4, smallest, largest));
+  if (settings.deletes_finished) drains_ = true;  // before the log allocates its first segment
   changed_ = true;
 }
 
