@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <string>
@@ -24,12 +25,17 @@ using DeclaredTopics = std::map<std::string, DeclaredTopic>;
 VARVE_EXPORT Result<void> check_declared_topics(const DeclaredTopics& topics,
                                                 const BrokerOptions& options, bool in_cluster);
 
+// As Broker::open(). Existing topics get their declared settings before their retention first runs.
+VARVE_EXPORT Result<Broker> open_with_declared_settings(const std::filesystem::path& directory,
+                                                        const BrokerOptions& options,
+                                                        const DeclaredTopics& topics);
+
 // Call it before any client uses the broker. From then on, these topics get their declaration
 // whenever they are created through this node. Until create_declared_topics() succeeds, the node
 // fails its readiness probes, and clients must retry what would create a topic on first use.
 VARVE_EXPORT void expect_declared_topics(Broker& broker, const DeclaredTopics& topics);
 
-// Adds the missing topics and partitions, applies the settings that delete no more records, and logs
+// Adds the missing topics and partitions, applies the settings that put no record at risk, and logs
 // other differences. It blocks. In a cluster, call it again after an error that is_retriable().
 VARVE_EXPORT Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics);
 

@@ -137,6 +137,18 @@ class SingleNode(DeletionTest):
         self.assertNotIn("deleted", self.varve("topic alter kept --retention forever").stderr)
         self.refused("topic alter kept --config no.such=1 --dry-run", "no.such")
 
+    def test_finished_jobs(self):
+        def warns(flags):
+            plan = self.varve("topic alter finished --dry-run " + flags).stderr
+            return "have finished will be deleted" in plan
+
+        self.varve("topic create finished")
+        self.assertTrue(warns("--config delete.finished.jobs=true"))
+        self.assertFalse(warns("--config delete.finished.jobs=true --retention forever"))
+        self.varve("topic alter finished --config delete.finished.jobs=true --retention forever")
+        self.expect_setting("finished", "delete.finished.jobs", "true")
+        self.assertTrue(warns("--reset retention.ms"))
+
     def test_compaction_names_the_records_without_a_key(self):
         self.varve("produce mixed", "a\n")
         self.rehearse("topic alter mixed --compact --partitions 2", "all records without a key",

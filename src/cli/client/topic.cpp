@@ -163,13 +163,13 @@ Result<void> create_topic(AdminClient& client, const TopicRequest& request, Repo
   auto& topic = creation.topics.emplace_back(wire::CreateTopicsRequest::Entry{request.name});
   if (request.partitions) topic.partitions = static_cast<wire::Int32>(*request.partitions);
   if (request.replicas) topic.replicas = static_cast<wire::Int16>(*request.replicas);
-  if (request.preset && !request.replicas) {
+  if (request.preset && *request.preset != stream::Quorum::balanced && !request.replicas) {
     const auto brokers = count_brokers(client);
     if (!brokers.has_value()) return brokers.error();
     topic.replicas = static_cast<wire::Int16>(std::min<std::int64_t>(*brokers, 3));
   }
   const TopicConfigs configs = requested_configs(request, topic.replicas);
-  announce_deletions(request.dry_run, {}, configs);
+  announce_deletions(request.dry_run, {}, {.all = configs, .own = configs});
   for (const auto& [key, value] : configs) topic.configs.push_back({key, value});
   const auto response = client.send(creation, 5);
   const Result<bool> created =
@@ -314,6 +314,7 @@ Result<void> alter_configs(AdminClient& client, const TopicRequest& request,
   const std::string what = fmt::format("cannot change the settings of topic '{}'", request.name);
   Result<DescribedConfigs> current = configs_of(topic);
   if (!current) return current.error();
+  const DescribedConfigs before = *current;
   std::set<std::string> resets;
   for (const std::string& key : request.resets) {
     if (!current->all.contains(normalized(key)))
@@ -334,7 +335,9 @@ Result<void> alter_configs(AdminClient& client, const TopicRequest& request,
         ": a retention has no effect, because its cleanup.policy lacks 'delete'; add "
         "--compact to have both, or --config cleanup.policy=delete");
   announce_changes(request.dry_run, request.name, current->all, effective);
-  announce_deletions(request.dry_run, current->all, effective);
+  DescribedConfigs after{.all = effective, .own = configs};
+  after.own.merge(current->own);
+  announce_deletions(request.dry_run, before, after);
   return change_configs(client, request.name, configs, resets, what, request.dry_run);
 }
 

@@ -9,14 +9,20 @@ namespace varve::cli {
 namespace {
 
 // Other settings are left out, because the broker may have some that this build refuses.
-Result<stream::TopicSettings> deletion_settings(const TopicConfigs& configs) {
-  stream::TopicConfig relevant;
+Result<stream::TopicSettings> deletion_settings(const DescribedConfigs& configs) {
+  stream::TopicConfig own;
+  stream::BrokerOptions broker;
   for (const char* key :
        {"cleanup.policy", "retention.ms", "retention.bytes", "retention.timestamp.type",
         "delete.retention.ms", "min.compaction.lag.ms"})
-    if (const auto found = configs.find(key); found != configs.end()) relevant.insert(*found);
-  auto settings = stream::resolve_settings(relevant, {});
-  if (settings) settings->tiered = stream::is_tiered({configs.begin(), configs.end()});
+    if (const auto found = configs.all.find(key); found != configs.all.end())
+      (configs.own.contains(key) ? own : broker.topic_defaults).insert(*found);
+  const bool tiered = stream::is_tiered({configs.all.begin(), configs.all.end()});
+  if (const auto found = configs.own.find(stream::finished_jobs_setting);
+      found != configs.own.end() && !tiered)
+    own.insert(*found);
+  auto settings = stream::resolve_settings(own, broker);
+  if (settings) settings->tiered = tiered;
   return settings;
 }
 
@@ -45,7 +51,8 @@ void announce_changes(bool dry_run, const std::string& topic, const TopicConfigs
   }
 }
 
-void announce_deletions(bool dry_run, const TopicConfigs& before, const TopicConfigs& after) {
+void announce_deletions(bool dry_run, const DescribedConfigs& before,
+                        const DescribedConfigs& after) {
   const auto old_settings = deletion_settings(before);
   const auto new_settings = deletion_settings(after);
   if (!old_settings || !new_settings) return;  // the broker reports an invalid value

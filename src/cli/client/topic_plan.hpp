@@ -12,6 +12,7 @@ void announce_changes(bool dry_run, const std::string& topic, const TopicConfigs
                       const TopicConfigs& after);
 
 // Prints each way in which `after` deletes records that `before` keeps.
-void announce_deletions(bool dry_run, const TopicConfigs& before, const TopicConfigs& after);
+void announce_deletions(bool dry_run, const DescribedConfigs& before,
+                        const DescribedConfigs& after);
 
 }  // namespace varve::cli

@@ -8,6 +8,7 @@
 #include "common/text.hpp"
 #include "stream/api/service.hpp"
 #include "stream/base/finding_board.hpp"
+#include "stream/node/local_node.hpp"
 #include "stream/topic/deletion_warnings.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
@@ -41,14 +42,29 @@ bool was_declared_elsewhere(const Status& status) {
   return status.code == Errc::topic_already_exists || status.code == Errc::invalid_partitions;
 }
 
-// Whether the topic's settings are valid with these changes, and delete no more than they do now.
+bool lowers_quorum(const TopicMetadata& topic, const TopicConfig& config,
+                   const BrokerOptions& options) {
+  for (const char* name : quorum_settings) {
+    const std::int64_t own = number_setting(name, topic.config, options);
+    if (own > 1 && number_setting(name, config, options) < own) return true;
+  }
+  const auto before = resolve_settings(topic.config, options, topic.partitions.at(0).factor);
+  const auto after = resolve_settings(config, options, topic.partitions.at(0).factor);
+  return !before || !after || after->write_quorum < before->write_quorum;
+}
+
+// Whether the topic's settings are valid with these changes, delete no more than they do now, and
+// keep an acknowledged record as safe.
 bool is_harmless(const Catalog& catalog, const TopicMetadata& topic, const TopicConfig& changes) {
   TopicConfig config = changes;
   config.insert(topic.config.begin(), topic.config.end());
   const TopicConfig overrides = catalog.topic_overrides();
-  const auto before = resolve_settings(topic.config, catalog.options(), any_replicas, overrides);
-  const auto after = resolve_settings(config, catalog.options(), any_replicas, overrides);
-  return before && after && deletion_warnings(*before, *after).empty();
+  // With one replica, no standby keeps write.caching from taking effect.
+  const auto before = resolve_settings(topic.config, catalog.options(), 1, overrides);
+  const auto after = resolve_settings(config, catalog.options(), 1, overrides);
+  return before && after && deletion_warnings(*before, *after).empty() &&
+         (before->write_caching || !after->write_caching) &&
+         !lowers_quorum(topic, config, catalog.options());
 }
 
 void log_declaration(const Catalog& catalog, LogLevel level, std::string_view event,
@@ -81,11 +97,12 @@ Result<void> apply_if_harmless(Catalog& catalog, const std::string& name, TopicC
 }
 
 // Some settings are valid or harmless only together, and one that is not must not stop the others.
-Result<void> apply_declared_settings(Catalog& catalog, const std::string& name,
-                                     const DeclaredTopic& wanted) {
-  VARVE_TRY(apply_if_harmless(catalog, name, declared_config(wanted)));
-  for (const auto& setting : wanted.settings)
-    VARVE_TRY(apply_if_harmless(catalog, name, {setting}));
+Result<void> apply_declared_settings(Catalog& catalog, const DeclaredTopics& topics) {
+  for (const auto& [name, wanted] : topics) {
+    VARVE_TRY(apply_if_harmless(catalog, name, declared_config(wanted)));
+    for (const auto& setting : wanted.settings)
+      VARVE_TRY(apply_if_harmless(catalog, name, {setting}));
+  }
   return {};
 }
 
@@ -164,6 +181,15 @@ Result<void> check_declared_topics(const DeclaredTopics& topics, const BrokerOpt
   return {};
 }
 
+Result<Broker> open_with_declared_settings(const std::filesystem::path& directory,
+                                           const BrokerOptions& options,
+                                           const DeclaredTopics& topics) {
+  const auto apply = [&](Catalog& catalog) { return apply_declared_settings(catalog, topics); };
+  VARVE_TRY_ASSIGN(auto volume, open_file_volume(directory));
+  VARVE_TRY_ASSIGN(auto service, open_local_node(std::move(volume), options, apply));
+  return Broker(std::move(service));
+}
+
 void expect_declared_topics(Broker& broker, const DeclaredTopics& topics) {
   std::vector<CreateTopicRequest> requests;
   requests.reserve(topics.size());
@@ -187,8 +213,7 @@ Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics
     return Error(status.code,
                  fmt::format("cannot create the declared topic '{}': {}", name, status.message));
   }
-  for (const auto& [name, wanted] : topics)
-    VARVE_TRY(apply_declared_settings(catalog, name, wanted));
+  VARVE_TRY(apply_declared_settings(catalog, topics));
   for (const auto& [name, wanted] : topics)
     if (const TopicPtr topic = catalog.topic(name))
       log_declared_differences(catalog, *topic, wanted);

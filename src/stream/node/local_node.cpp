@@ -57,7 +57,7 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
   }
   ~LocalNode() override { (void)LocalNode::close(); }
 
-  Result<void> open() {
+  Result<void> open(const PrepareTopics& prepare) {
     if (context_.volume->open(node_folder, false)) {
       return Error(varve::Errc::invalid_argument,
                    context_.volume->describe() +
@@ -79,6 +79,7 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
     for (const TopicPtr& one : catalog_.topics())
       stored_partitions_[one->id] = one->partitions.size();
     VARVE_TRY(context_.executor.start(context_.options.threads));
+    if (prepare) VARVE_TRY(prepare(catalog_));
     VARVE_TRY(shard_.load());
     const auto restore = Restore::find(context_, metadata_, shard_.transactions().size() != 0);
     shard_.transactions().start(restore.needs_fencing(), [this, restore] {
@@ -230,11 +231,12 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
 }  // namespace
 
 Result<std::shared_ptr<Service>> open_local_node(std::shared_ptr<Volume> volume,
-                                                 BrokerOptions options) {
+                                                 BrokerOptions options,
+                                                 const PrepareTopics& prepare) {
   if (!volume) return Error(varve::Errc::invalid_argument, "the broker's volume is null");
   VARVE_TRY_ASSIGN(options, prepare_options(std::move(options)));
   const auto node = std::make_shared<LocalNode>(std::move(volume), std::move(options));
-  VARVE_TRY(node->open());
+  VARVE_TRY(node->open(prepare));
   return std::shared_ptr<Service>(node, &node->service());
 }
 

@@ -1,6 +1,7 @@
 // A broker that is not part of a cluster.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "stream/api/service.hpp"
@@ -8,9 +9,13 @@
 
 namespace varve::inline v0::stream {
 
+// Called once the topics are known, before any partition is opened. It may block.
+using PrepareTopics = std::function<Result<void>(Catalog&)>;
+
 // The Service owns its node. Errors: those of Broker::open().
 VARVE_EXPORT Result<std::shared_ptr<Service>> open_local_node(std::shared_ptr<Volume> volume,
-                                                              BrokerOptions options);
+                                                              BrokerOptions options,
+                                                              const PrepareTopics& prepare = {});
 
 class LocalPartition;
 

@@ -45,6 +45,8 @@ std::vector<std::string> deletion_warnings(const TopicSettings& before,
     warnings.push_back(
         fmt::format("The oldest records of each partition above {} bytes will be deleted{}.",
                     kept.bytes, archive));
+  if (after.deletes_finished && !before.deletes_finished)
+    warnings.emplace_back("Jobs that all queues and groups have finished will be deleted.");
   if (!after.compaction) return warnings;
   if (!before.compaction) {
     warnings.emplace_back(

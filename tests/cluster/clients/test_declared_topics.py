@@ -16,6 +16,19 @@ class DeclaredTopics(unittest.TestCase):
             wait_until(lambda: [len(row["replicas"]) for row in cluster.partitions()] == [3, 3, 1],
                        "the declared replicas")
 
+    def test_a_restart_lowers_no_quorum(self):
+        declared = "q:1:write.quorum=1;m:1:min.insync.replicas=1"
+        with Cluster(settings={"topics.declared": declared}) as cluster:
+            varve("topic", "alter", "q", "--write-quorum", 2, "-b", cluster.bootstrap)
+            varve("topic", "alter", "m", "--config", "min.insync.replicas=2",
+                  "-b", cluster.bootstrap)
+            cluster.restart(lambda node: None)
+            for node in cluster.nodes:
+                self.assertEqual(node.events("declared_topic_changed"), [])
+            health = varve("health", "-b", cluster.bootstrap, check=False).stdout
+            self.assertIn("has write.quorum=2", health)
+            self.assertIn("has min.insync.replicas=2", health)
+
 
 if __name__ == "__main__":
     unittest.main()

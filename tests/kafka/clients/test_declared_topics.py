@@ -47,6 +47,29 @@ class DeclaredTopics(unittest.TestCase):
             varve("topic", "alter", "a", "--retention", "1d", "-b", server.address)
             self.assertEqual(varve("health", "-b", server.address).stdout, "healthy\n")
 
+    def test_a_restart_neither_deletes_finished_jobs_nor_caches_writes(self):
+        with Server(arguments=["--topic", "a"]) as server:
+            server.stop()
+            server.arguments = ["--topic", "a:delete.finished.jobs=true:write.caching=true"]
+            server.start()
+            self.assertEqual(server.events("declared_topic_changed"), [])
+            self.assertEqual({one["setting"] for one in server.events("declared_topic_differs")},
+                             {"delete.finished.jobs", "write.caching"})
+
+    def test_a_raised_retention_applies_before_the_old_one_runs(self):
+        names = [f"t{n}" for n in range(8)]
+        with Server() as server:
+            for name in names:
+                varve("produce", name, "-b", server.address, text="v\n")
+            server.stop()
+            # As after a long stop, the records have expired by the rule that is stored.
+            server.settings["topics.defaults.retention.ms"] = 1
+            server.arguments = ["--topic", ";".join(f"{name}:retention.ms=7d" for name in names)]
+            server.start()
+            for name in names:
+                self.assertEqual(varve("consume", name, "-b", server.address).stdout, "v\n")
+            self.assertEqual(server.events("segment_rolled"), [])  # retention's first step
+
     def test_a_second_declaration_changes_only_what_it_names(self):
         first = "a:3:cleanup.policy=compact:retention.ms=1"
         with Server(arguments=["--topic", first, "--topic", "a:6:retention.ms=2"]) as server:
