@@ -131,7 +131,7 @@ Exit run_backup(const CopyCommand& command) {
     complain("TO is required; give DIR and TO, or --broker and TO. See 'varve backup --help'");
     return Exit::usage;
   }
-  if (const auto exit = copy_if_broker(command)) return *exit;
+  if (const auto exit = copy_if_broker(command, CopyPurpose::backup)) return *exit;
   return run(command, "backing up", [&](const Progress& progress) {
     SnapshotOptions options{.progress = progress};
     options.file_mode = command.file_mode;
@@ -141,7 +141,7 @@ Exit run_backup(const CopyCommand& command) {
 }
 
 Exit run_restore(const CopyCommand& command) {
-  if (const auto exit = copy_if_broker(command)) return *exit;
+  if (const auto exit = copy_if_broker(command, CopyPurpose::restore)) return *exit;
   if (command.until) return run_restore_until(command);
   return run(command, "restoring", [&](const Progress& progress) {
     return restore(command.from, command.to,

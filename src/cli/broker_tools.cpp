@@ -84,13 +84,15 @@ Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint
   return printed;
 }
 
-std::optional<Exit> copy_if_broker(const CopyCommand& command) {
+std::optional<Exit> copy_if_broker(const CopyCommand& command, CopyPurpose purpose) {
   if (!is_whole_broker(command.from)) return std::nullopt;
   if (command.until)
     return fail({Errc::invalid_argument,
                  "--until is for the backup of one log; a broker is restored whole, because its "
                  "partitions, groups and transactions must agree"});
   const auto report = with_progress_line("logs copied", [&](const Progress& progress) {
+    if (purpose == CopyPurpose::backup)
+      return stream::backup_stopped_broker(command.from, command.to, progress, command.file_mode);
     return stream::restore_broker(command.from, command.to, progress, command.file_mode);
   });
   return report ? print_broker_copy(command, report->logs, report->bytes) : fail(report.error());
@@ -167,7 +169,9 @@ const Codec* varve_partition_codec() { return stream::batch_codec().get(); }
 
 #else
 
-std::optional<Exit> copy_if_broker(const CopyCommand& /*command*/) { return std::nullopt; }
+std::optional<Exit> copy_if_broker(const CopyCommand& /*command*/, CopyPurpose /*purpose*/) {
+  return std::nullopt;
+}
 std::optional<Exit> verify_if_broker(const LookCommand& /*command*/) { return std::nullopt; }
 std::optional<Exit> salvage_if_broker(const SalvageCommand& /*command*/) { return std::nullopt; }
 const Codec* varve_partition_codec() { return nullptr; }

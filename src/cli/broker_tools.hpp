@@ -11,8 +11,10 @@
 
 namespace varve::cli {
 
+enum class CopyPurpose : std::uint8_t { backup, restore };
+
 // These return nullopt if the directory is not a broker's, or if this build has no broker.
-std::optional<Exit> copy_if_broker(const CopyCommand& command);
+std::optional<Exit> copy_if_broker(const CopyCommand& command, CopyPurpose purpose);
 std::optional<Exit> verify_if_broker(const LookCommand& command);
 std::optional<Exit> salvage_if_broker(const SalvageCommand& command);
 

@@ -97,6 +97,11 @@ VARVE_EXPORT Result<BackupReport> restore_broker(const std::filesystem::path& fr
                                                  const Progress& progress = {},
                                                  std::optional<std::uint32_t> file_mode = {});
 
+// The same, but the result is a backup: no broker starts on it, because retention would change it.
+VARVE_EXPORT Result<BackupReport> backup_stopped_broker(
+    const std::filesystem::path& from, const std::filesystem::path& to,
+    const Progress& progress = {}, std::optional<std::uint32_t> file_mode = {});
+
 // Records of one partition that a backup lacks, because they were only in the object store.
 struct BackupOmission {
   std::string folder{};  // of the partition: TOPIC-PARTITION.ID

@@ -68,8 +68,10 @@ class HealthReport {
       if (!std::exchange(was_closed_, true)) return ask(connection);
       return nodes.error();
     }
-    if (!nodes->has_diagnosis)
+    if (!nodes->has_diagnosis) {
+      VARVE_CLI_TRY(check_outcome(*nodes, "cannot check the health"));
       return broker_error("the broker's release is too old for this command; upgrade it");
+    }
     outage_.clear();
     // No finding, because it lasts as long as the directory, and would hide those that begin.
     if (nodes->file_system_risk)

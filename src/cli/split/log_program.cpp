@@ -76,7 +76,7 @@ class LoadedPartitionCodec final : public Codec {
 
 }  // namespace
 
-std::optional<Exit> copy_if_broker(const CopyCommand& command) {
+std::optional<Exit> copy_if_broker(const CopyCommand& command, CopyPurpose /*purpose*/) {
   return hand_over_unless_log(command.from);
 }
 

@@ -64,7 +64,8 @@ Result<std::vector<BackupOmission>> backup_omissions(const std::filesystem::path
     for (const PartitionContents& one : *contents)
       if (one.omitted_begin < one.omitted_end)
         all.push_back({one.folder, {{one.omitted_begin}, {one.omitted_end}}, true});
-  } else if (path_exists(backup / backup_stamp) || path_exists(backup / copy_stamp)) {
+  } else if (path_exists(backup / backup_stamp) || path_exists(backup / copy_stamp) ||
+             path_exists(backup / stopped_backup_stamp)) {
     for (const std::string& folder : folders) {
       if (!is_partition_folder(folder)) continue;
       if (auto omission = guess_omission(backup, folder)) all.push_back(*std::move(omission));

@@ -75,7 +75,7 @@ bool counts_as_empty_log(const std::filesystem::path& directory, const std::stri
 Result<void> check_broker_directory(Volume& volume) {
   const std::filesystem::path directory = volume.describe();
   // A start replaces the stamps, so the backup's own is alone only until then.
-  if (path_exists(directory / backup_stamp) &&
+  if ((path_exists(directory / backup_stamp) || path_exists(directory / stopped_backup_stamp)) &&
       names_in((directory / backup_stamp).parent_path()).value_or(std::set<std::string>()).size() ==
           1) {
     return Error(varve::Errc::invalid_argument,

@@ -23,6 +23,7 @@ inline constexpr const char* incomplete_marker = "_incomplete";
 // Stamps that match no creation time, so that a broker fences its producers. See DirectoryStamp.
 inline constexpr const char* backup_stamp = "_stamp/1-0";  // also: no table or log is empty
 inline constexpr const char* copy_stamp = "_stamp/1-1";    // beside backup_stamp: it is restored
+inline constexpr const char* stopped_backup_stamp = "_stamp/1-2";  // a backup from the files
 
 bool path_exists(const std::filesystem::path& path);
 Result<std::set<std::string>> names_in(const std::filesystem::path& directory);

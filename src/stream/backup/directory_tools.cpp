@@ -129,11 +129,9 @@ class StoppedBroker {
   std::unique_ptr<StorageLock> lock_;
 };
 
-}  // namespace
-
-Result<BackupReport> restore_broker(const std::filesystem::path& from,
-                                    const std::filesystem::path& to, const Progress& progress,
-                                    std::optional<std::uint32_t> file_mode) {
+Result<BackupReport> copy_broker_files(const std::filesystem::path& from,
+                                       const std::filesystem::path& to, const Progress& progress,
+                                       std::optional<std::uint32_t> file_mode, const char* stamp) {
   if (directory_kind(from) == DirectoryKind::node) {
     return Error(varve::Errc::invalid_argument,
                  from.string() +
@@ -157,10 +155,26 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
   if (auto contents = read_contents(from))
     VARVE_TRY(store_contents(to, *std::move(contents), file_mode));
   VARVE_TRY(stopped.check());
-  if (path_exists(from / backup_stamp))
+  if (path_exists(from / backup_stamp) && std::string_view(stamp) != backup_stamp)
     VARVE_TRY(store_small_file(to / backup_stamp, "", file_mode));
-  VARVE_TRY(target.commit(copy_stamp, folders));
+  VARVE_TRY(target.commit(stamp, folders));
   return report;
+}
+
+}  // namespace
+
+Result<BackupReport> restore_broker(const std::filesystem::path& from,
+                                    const std::filesystem::path& to, const Progress& progress,
+                                    std::optional<std::uint32_t> file_mode) {
+  return copy_broker_files(from, to, progress, file_mode, copy_stamp);
+}
+
+Result<BackupReport> backup_stopped_broker(const std::filesystem::path& from,
+                                           const std::filesystem::path& to,
+                                           const Progress& progress,
+                                           std::optional<std::uint32_t> file_mode) {
+  return copy_broker_files(from, to, progress, file_mode,
+                           path_exists(from / backup_stamp) ? backup_stamp : stopped_backup_stamp);
 }
 
 Result<std::vector<VerifiedFolder>> verify_broker(const std::filesystem::path& directory,

@@ -1,4 +1,4 @@
-"""What a single broker accepts from tools that expect a cluster, and what it refuses at its start."""
+"""What a single broker accepts from tools that expect a cluster, and refuses at its start."""
 
 import os
 import shutil
@@ -48,7 +48,8 @@ class Start(unittest.TestCase):
         with Server({"auth.admin_password": "secret "}) as server:
             (server.root / "old").write_text("secret \n")
             (server.root / "new").write_text(" secret \n")
-            login = ["-b", server.address, "--user", "admin", "--password-file", server.root / "old"]
+            login = ["-b", server.address, "--user", "admin", "--password-file",
+                     server.root / "old"]
             varve("produce", "t", *login, text="a\n")
             refused = varve("user", "create", "a", "--new-password-file", server.root / "new",
                             *login, check=False)
@@ -78,11 +79,38 @@ class Start(unittest.TestCase):
             server.start()
             self.assertEqual(varve("consume", "t", "-b", server.address).stdout, "a\n")
 
+    def test_so_is_the_backup_of_a_stopped_broker_or_of_a_backup(self):
+        with Server() as server:
+            varve("produce", "t", "-b", server.address, text="a\n")
+            varve("backup", server.root / "online", "-b", server.address)
+            server.stop()
+            sources = [server.directory, server.root / "0", server.root / "online"]
+            for n, source in enumerate(sources):
+                server.directory = backup = server.root / str(n)
+                varve("backup", source, backup)
+                self.assertRaisesRegex(RuntimeError, "varve restore", server.start)
+                server.directory = server.root / f"restored-{n}"
+                varve("restore", backup, server.directory)
+                server.start()
+                self.assertEqual(varve("consume", "t", "-b", server.address).stdout, "a\n")
+                server.stop()
+
+    def test_health_names_a_missing_right(self):
+        with Server({"auth.super_users": "admin", "auth.users.admin": "secret",
+                     "auth.users.ann": "secret"}) as server:
+            password = server.root / "password"
+            password.write_text("secret")
+            health = varve("health", "-b", server.address, "--user", "ann", "--password-file",
+                           password, check=False)
+            self.assertNotEqual(health.returncode, 0)
+            self.assertIn("varve acl create", health.stdout)
+            self.assertNotIn("too old", health.stdout)
+
     def test_a_read_only_directory_is_copied_unless_a_broker_uses_it(self):
         def back_up():
             script = 'mount --bind -o ro "$1" "$2" && exec "$VARVE" backup "$2" "$3"'
-            return subprocess.run([*namespace, "sh", "-c", script, "sh", server.directory, view, copy],
-                                  capture_output=True, text=True)
+            command = [*namespace, "sh", "-c", script, "sh", server.directory, view, copy]
+            return subprocess.run(command, capture_output=True, text=True)
 
         namespace = ["unshare", "--map-root-user", "--mount"]
         if subprocess.run([*namespace, "true"], capture_output=True).returncode != 0:
