@@ -127,13 +127,14 @@ Plan Planner::found(const std::vector<NodeRecord>& nodes) {
   return std::move(plan_);
 }
 
-Plan Planner::maintain() {
+Plan Planner::maintain(std::size_t moves_max) {
+  std::size_t growths_left = free_moves(AutoMove::healing, moves_max);
   std::set<NodeId> hosts;
   metadata_.for_each_group([&](const GroupId& group, const Assignment& assignment) {
     hosts.insert(assignment.replicas.begin(), assignment.replicas.end());
     hosts.insert(assignment.leaving.begin(), assignment.leaving.end());
     constexpr std::size_t changes_max = 5000;  // the next plan continues
-    if (plan_.changes.size() < changes_max) repair(group, assignment);
+    if (plan_.changes.size() < changes_max) repair(group, assignment, growths_left);
   });
   for (auto& [id, node] : nodes_) {
     if (node.state != NodeState::draining || hosts.contains(id)) continue;
@@ -195,7 +196,7 @@ Status Planner::add(const command::Drain& command) {
   }
   metadata_.for_each_group([&](const GroupId& group, const Assignment& assignment) {
     if (!status.ok() || group.is_internal() || !contains(assignment.replicas, node.id) ||
-        assignment.factor <= left)
+        fitting_factor(group, assignment) <= left)
       return;
     status = {stream::Errc::invalid_replication_factor,
               fmt::format("topic '{}' has {} replicas, but only {} active nodes would remain; add "

@@ -66,8 +66,9 @@ class VARVE_EXPORT Planner {
   // The first contents of the metadata.
   Plan found(const std::vector<NodeRecord>& nodes);
   static Plan raise_level(std::uint32_t level);
-  // Completes moves, takes replicas off draining nodes, and adds those that are missing.
-  Plan maintain();
+  // Completes moves, takes replicas off draining nodes, and adds those that are missing. A growing
+  // topic's moves count as healing, of which `moves_max` may be under way.
+  Plan maintain(std::size_t moves_max = SIZE_MAX);
   // These two begin moves until `moves_max` of their kind are under way. Plan::result counts them.
   HealingPlan heal(const NodeIds& lost, std::size_t moves_max);
   Plan balance(std::size_t moves_max);
@@ -106,7 +107,8 @@ class VARVE_EXPORT Planner {
   void replace_down_replicas(const GroupId& group, const Assignment& old);
   bool retire_founders(Assignment& assignment, const GroupReport& report) const;
   static bool retire_survivor(Assignment& assignment, const GroupReport& report);
-  void repair(const GroupId& group, const Assignment& old);
+  void repair(const GroupId& group, const Assignment& old, std::size_t& growths_left);
+  std::size_t fitting_factor(const GroupId& group, const Assignment& old);
   bool may_grow(const GroupId& group, const NodeIds& replicas);
   void end_growth(const Uuid& topic);
   void set_quorums(const GroupId& group, Assignment& assignment);

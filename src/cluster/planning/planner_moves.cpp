@@ -89,8 +89,20 @@ void Planner::end_growth(const Uuid& topic) {
   if (metadata_.is_growing(topic)) plan_.changes.push_back({growing_entry(topic).key});
 }
 
-void Planner::repair(const GroupId& group, const Assignment& old) {
-  std::size_t factor = group.is_internal() ? internal_factor() : old.factor;
+// Replicas that nobody has asked for must not keep a node from being decommissioned. The removal of
+// a lost node lowers nothing.
+std::size_t Planner::fitting_factor(const GroupId& group, const Assignment& old) {
+  if (group.is_internal()) return internal_factor();
+  if (std::ranges::all_of(old.replicas, [this](NodeId node) { return is_active(node); }) ||
+      !metadata_.is_growing(group.topic))
+    return old.factor;
+  const std::size_t least =
+      stream::least_write_quorum(metadata_.topic(group.topic)->config, broker_);
+  return std::min<std::size_t>(old.factor, std::max(placement().size(), least));
+}
+
+void Planner::repair(const GroupId& group, const Assignment& old, std::size_t& growths_left) {
+  std::size_t factor = fitting_factor(group, old);
   NodeIds target = old.replicas;
   // A node that is down would only stall the move.
   const auto choose = [&] {
@@ -115,14 +127,20 @@ void Planner::repair(const GroupId& group, const Assignment& old) {
       *draining() = *chosen;
     }
   }
-  while (target.size() == factor && may_grow(group, target)) {
+  if (target != old.replicas || factor != old.factor)
+    return move(group, old, std::move(target), factor);
+
+  while (growths_left > 0 && !old.moving && target.size() == factor && may_grow(group, target) &&
+         can_move(group, old.replicas)) {
     const auto chosen = choose();
     if (!chosen) break;
     target.push_back(*chosen);
     ++factor;
   }
-  if (target != old.replicas || factor != old.factor)
-    return move(group, old, std::move(target), factor);
+  if (factor != old.factor) {
+    --growths_left;
+    return move(group, old, std::move(target), factor, AutoMove::healing);
+  }
 
   Assignment next = old;
   const GroupReport* const report = seen_.report(group);

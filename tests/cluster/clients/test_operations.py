@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import socket
 import struct
@@ -364,6 +365,67 @@ class Security(unittest.TestCase):
                            "the user and the ACL")
                 denied = varve("topic", "delete", "orders", *ann, check=False)
                 self.assertIn("authoriz", denied.stderr)
+
+
+class Growth(unittest.TestCase):
+    def found(self, settings=None):
+        cluster = Cluster(1, settings)
+        varve("node", "init", cluster.nodes[0].directory, cluster.nodes[0].peer)
+        return self.enterContext(cluster)
+
+    def await_replicas(self, cluster, count):
+        wait_until(lambda: all(len(row["replicas"]) == count and not row["adding"] + row["removing"]
+                               for row in cluster.partitions()), f"{count} replicas", pause=0.2)
+
+    def test_few_partitions_grow_at_a_time(self):
+        cluster = self.found({"cluster.auto_moves_max": 2})
+        topic_command(cluster, "create", "t", "--partitions", 6, "--preset", "balanced")
+        cluster.add_node()
+        self.await_replicas(cluster, 2)
+        moving, most = set(), 0
+        for event in json_lines(cluster.nodes[0].log()):
+            if event.get("topic") != "t":
+                continue
+            if event["event"] == "partition_moving":
+                moving.add(event["partition"])
+            elif event["event"] == "partition_moved":
+                moving.discard(event["partition"])
+            most = max(most, len(moving))
+        self.assertEqual(most, 2)
+
+    def test_a_grown_topic_shrinks_but_not_below_its_quorum(self):
+        cluster = self.found()
+        varve("produce", "t", "-b", cluster.bootstrap, text="a\n")
+        second = cluster.add_node()
+        self.await_replicas(cluster, 2)
+        topic_command(cluster, "alter", "t", "--write-quorum", 2)
+        refused = cluster.admin("node", "decommission", 1, check=False)
+        self.assertIn("has 2 replicas", refused.stderr)
+        topic_command(cluster, "alter", "t", "--reset", "write.quorum")
+        cluster.admin("node", "decommission", 1, "--wait")
+        self.await_replicas(cluster, 1)
+        varve("produce", "t", "-b", second.address, text="b\n")
+        self.assertEqual(varve("consume", "t", "-b", second.address).stdout, "a\nb\n")
+
+    def test_a_waiting_node_says_how_to_found_its_cluster(self):
+        cluster = Cluster(1, {"cluster.name": "prod"})
+        self.addCleanup(cluster.close)
+        [node] = cluster.nodes
+        node.launch()
+        remedy = wait_until(lambda: re.search(r"'varve (node init [^']*)'", node.log()), "a remedy")
+        node.kill()
+        self.assertIn("--cluster-name prod", varve(*remedy[1].split()).stdout)
+        node.start()
+
+    def test_no_cluster_is_founded_on_the_remains_of_a_broker(self):
+        with Server() as server:
+            varve("produce", "t", "-b", server.address, text="a\n")
+            server.stop()
+            for pattern in "_metadata", "_*":
+                for folder in server.directory.glob(pattern):
+                    shutil.rmtree(folder)
+                refused = varve("node", "init", server.directory, "127.0.0.1:7401", check=False)
+                self.assertIn("needs an empty directory", refused.stderr)
 
 
 if __name__ == "__main__":

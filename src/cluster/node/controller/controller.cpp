@@ -137,7 +137,7 @@ void Controller::pump() {
   }
   if (writing_ || !found() || restore() || raise_level_min() || raise_level()) return;
   if (core_.ready && std::exchange(maintenance_due_, false)) {
-    if (Plan plan = planner().maintain(); !plan.changes.empty())
+    if (Plan plan = planner().maintain(core_.options.auto_moves_max); !plan.changes.empty())
       return write(std::move(plan), nullptr);
   }
   if (heal()) return;

@@ -236,9 +236,10 @@ void Admission::as_newcomer(const Contacts& contacts) {
   if (core_.options.peers.size() == 1) {
     return wait(fmt::format(
         "the directory is empty, and no other node has called. If this node has lost its disk, "
-        "start the others; for a new cluster of one node, stop it and run 'varve node init {} {}' "
-        "(cluster::init_cluster)",
-        core_.broker.volume->describe(), core_.address()));
+        "start the others; for a new cluster of one node, stop it and run 'varve node init {} {} "
+        "--cluster {}{}' (cluster::init_cluster)",
+        core_.broker.volume->describe(), core_.address(), core_.options.name,
+        core_.broker.options.cipher ? " --key-file FILE" : ""));
   }
   found(contacts);
 }
