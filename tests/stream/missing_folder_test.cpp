@@ -34,6 +34,22 @@ TEST_CASE("missing folders: a partition stays offline until its folder is back")
   CHECK(events->count("partition_truncated") == (clean_stop ? 1 : 0));
 }
 
+TEST_CASE("missing folders: the lag in an offline partition is an error, not zero") {
+  Rig rig;
+  rig.create();
+  REQUIRE(rig.produce(batch_of({"x"})).status.ok());
+  REQUIRE(rig.commit({"g"}, 0) == Errc::none);
+  CHECK(rig.broker->groups().value().at(0).positions.at(0).lag == 1);
+  const std::string folder = "t-0." + to_text(rig.service().catalog().topic("t")->id);
+  rig.broker.reset();
+  rig.volume->remove(folder).value();
+  rig.restart();
+  const auto groups = rig.broker->groups();
+  REQUIRE_FALSE(groups);
+  CHECK(groups.error() == Errc::storage_error);
+  CHECK_THAT(groups.error().message(), Catch::Contains("partition 0 of 't' is offline"));
+}
+
 // On real files, whose deletion an open log notices.
 struct RunningBroker {
   RunningBroker() {

@@ -198,10 +198,16 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
     if (lags.error != Errc::none) return Error(lags.error, "group '" + listed.group + "'");
     for (const PartitionLag& one : lags.items) {
       const auto partition = static_cast<std::uint32_t>(one.partition.partition);
-      const std::int64_t lag = std::max<std::int64_t>(one.lag, 0);
-      const std::int64_t next = one.committed < 0 ? one.high_watermark - lag : one.committed;
-      info.positions.push_back(
-          {{one.partition.topic, partition, public_offset(next)}, static_cast<std::uint64_t>(lag)});
+      if (one.lag < 0) {
+        if (!service_->catalog().topic(one.partition.topic)) continue;  // deleted meanwhile
+        return Error(
+            service_->catalog().cluster() ? Errc::leader_not_available : Errc::storage_error,
+            "the lag of group '" + listed.group + "' is unknown, because partition " +
+                std::to_string(partition) + " of '" + one.partition.topic + "' is offline");
+      }
+      const std::int64_t next = one.committed < 0 ? one.high_watermark - one.lag : one.committed;
+      info.positions.push_back({{one.partition.topic, partition, public_offset(next)},
+                                static_cast<std::uint64_t>(one.lag)});
     }
   }
   return all;
