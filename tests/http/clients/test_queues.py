@@ -280,7 +280,8 @@ class Queues(QueueTest):
         records = self.page(self.name, partition=1)["records"]
         self.assertEqual([one["offset"] for one in records], [0, 1])
         again = self.page(self.dead)["records"][-1]
-        self.assertEqual([again["key"], again["value"], again["headers"][0]], ["k", "v", *job["headers"]])
+        self.assertEqual([again["key"], again["value"], again["headers"][0]],
+                         ["k", "v", *job["headers"]])
         self.assertEqual(self.audited()[-1],
                          ("resend_dead_letters",
                           f"from={self.dead} to={self.name} resent=1 skipped=0"))
@@ -403,7 +404,8 @@ class Faults(QueueTest):
         self.server.stop()  # only a worker gets resent jobs from the broker
         [log] = self.server.directory.glob(self.name + "-0.*")
         stored = subprocess.check_output([os.environ["VARVE"], "read", log, "--json"], text=True)
-        self.assertEqual({one["value"] for one in json_lines(stored)}, {str(i) for i in range(3000)})
+        self.assertEqual({one["value"] for one in json_lines(stored)},
+                         {str(i) for i in range(3000)})
 
     def test_a_full_disk_loses_no_letter(self):
         self.with_dead_letters(["x" * 900000] * 3)
