@@ -182,7 +182,8 @@ inline void check_headroom_stops_owner(QueueRig& rig) {
     stored = rig.write_until_held("mail", 32);
     rig.restart();
     stored += rig.write_until_refused("mail");
-    CHECK(rig.offer(rig.quarter_mib, {"other", 0}).ok());
+    // Its leader first has to learn that this queue keeps nothing.
+    CHECK(comes_true([&] { return rig.offer(rig.quarter_mib, {"other", 0}).ok(); }));
     CHECK(std::ssize(rig.work("mail")) == stored);
   }
   SECTION("dead letters") {
