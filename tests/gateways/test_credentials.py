@@ -217,7 +217,9 @@ class Suite:
     def test_a_deny_for_a_super_user_gets_a_warning(self):
         deny = "acl create --operation all --topic t --deny --principal "
         self.assertIn("not enforced", self.admin(deny + "admin").stderr)
-        self.assertEqual(self.admin(deny + "nobody").stderr, "")
+        self.assertEqual(self.admin(deny + "nobody").stderr,
+                         "varve: warning: there is no user 'nobody'; create it, or check the "
+                         "spelling\n")
 
     def test_every_port_serves_a_renewed_certificate(self):
         def served():
