@@ -9,6 +9,7 @@
 #include "varve/faulty_storage.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/shared_reader.hpp"
+#include "varve/snapshot.hpp"
 
 namespace varve::test::replicated_queue {
 namespace {
@@ -103,6 +104,41 @@ TEST_CASE("queue: a snapshot of a replica resumes at its positions", "[raft][rea
     queue.log(i).snapshot(*copy, {.time_percent = 100}).value();
     CHECK(Log::open(copy).value().open_reader("w").value().next_offset() == Offset{3});
   }
+}
+
+TEST_CASE("queue: a backup from a replica's files resumes at its positions", "[raft][readers]") {
+  const TempDir folder;
+  Queue queue(false, 0, &folder);
+  queue.add(5);
+  const std::size_t first = queue.leader();
+  const std::size_t other = (first + 1) % queue.members.size();
+  const auto backed_up = [&](std::size_t i) {
+    const auto copy = make_memory_storage();
+    const auto files = open_file_storage(folder.path() / std::to_string(i), false).value();
+    snapshot(*files, *copy, {.time_percent = 100}).value();
+    return Log::open(copy).value().open_reader("w").value().next_offset();
+  };
+  Reader worker = queue.log(first).open_reader("w").value();
+  read_all(worker);
+  const auto commit = [&](Offset offset) {
+    REQUIRE(worker.commit(offset));
+    REQUIRE(queue.everywhere([&](Log& log) {
+      const auto readers = log.readers().value();
+      return !readers.empty() && readers.back().offset == offset &&
+             log.high_watermark() >= Offset{5};
+    }));
+  };
+  commit(Offset{2});
+  // A new name makes each replica save its state, as it otherwise does every 10 s.
+  REQUIRE(queue.log(first).open_reader("a"));
+  CHECK(comes_true([&] { return backed_up(first) == Offset{2} && backed_up(other) == Offset{2}; }));
+
+  commit(Offset{3});
+  queue.members[other].log.reset();
+  CHECK(backed_up(other) == Offset{3});
+  queue.open(other);
+  CHECK(backed_up(other) == Offset{3});
+  CHECK(queue.log(other).pins().value().empty());
 }
 
 TEST_CASE("queue: a position holds every replica's records, and fails over", "[raft][readers]") {

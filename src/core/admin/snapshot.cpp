@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "maintenance/position_copies.hpp"
 #include "maintenance/reader_pins.hpp"
 #include "maintenance/value_file.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -203,6 +204,17 @@ class Snapshotter {
     PinList pins = *first_pins_;
     for (NamedPin& pin : pins) pin.offset = std::max(pin.offset, Offset{manifest_.start_offset});
     return pins;
+  }
+
+  // Of a replica. Its files can have a position that retention has passed since, or one that is
+  // beyond the copied records that are known to be committed.
+  Result<PinList> readers_to_copy() const {
+    if (readers_) return readers_();
+    VARVE_TRY_ASSIGN(PinList readers, read_position_copy(from_, manifest_.log));
+    for (NamedPin& reader : readers)
+      reader.offset = {
+          std::max(std::min(reader.offset.value, final_below_), manifest_.start_offset)};
+    return readers;
   }
 
   // Leaves out the segments that hold none of `wanted`.
@@ -497,13 +509,17 @@ class Snapshotter {
     manifest_.begin_epoch(epoch, manifest_.next_offset);
     manifest_.is_copy = options_.epoch == CopyEpoch::unique;
     manifest_.stamp = 0;
-    manifest_.replicated = manifest_.truncating = manifest_.has_values = manifest_.has_pins = false;
+    const bool is_replica = std::exchange(manifest_.replicated, false);
+    manifest_.truncating = manifest_.has_values = manifest_.has_pins = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) {
       VARVE_TRY(leave_out_head(to_, manifest_, log_options_, is_first_shared_, report_));
       VARVE_TRY_ASSIGN(PinList pins, pins_to_copy(epoch - 1));
       VARVE_TRY_ASSIGN(manifest_.has_pins, copy_pins(std::move(pins), from_, to_, manifest_));
-      if (readers_) VARVE_TRY(copy_readers(readers_(), to_, manifest_));
+      if (is_replica) {
+        VARVE_TRY_ASSIGN(PinList readers, readers_to_copy());
+        VARVE_TRY(copy_readers(std::move(readers), to_, manifest_));
+      }
       // After the records, so that a stored term or vote is not older than they are.
       VARVE_TRY_ASSIGN(manifest_.has_values, copy_values(from_, to_, manifest_.log));
     }

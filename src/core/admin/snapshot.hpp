@@ -16,7 +16,7 @@ namespace varve::inline v0::detail {
 // The default of SnapshotOptions::time_percent while the log has a running writer.
 inline constexpr std::uint32_t time_percent_beside_writer = 25;
 
-// Returns the positions of a replica's named readers, which only its replicator knows.
+// Returns the positions of a replica's named readers. Without it, they come from its files.
 using ReaderPositions = std::function<std::vector<NamedPin>()>;
 
 // As varve::snapshot(), for files that need no journal. `log_options` have the log's clock, codecs

@@ -7,11 +7,13 @@
 #include <string>
 #include <utility>
 
+#include "maintenance/position_copies.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/replica_format.hpp"
 #include "varve/detail/manifest/sync_marks.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -125,6 +127,29 @@ Result<PinCopies> decode_pin_file(Bytes file, LogId log) {
     return PinCopies{*std::move(second), 1, false};
   const bool both_current = second && second->generation == first->generation;
   return PinCopies{*std::move(first), 0, both_current};
+}
+
+// They follow the copies of the replicator's state, and are as far apart.
+struct PositionSlots {
+  std::uint64_t begin = 0;
+  std::uint64_t stride = 0;
+  PinCopy latest{};
+
+  std::uint64_t of(std::uint64_t generation) const { return begin + generation % 2 * stride; }
+};
+
+Result<PositionSlots> read_position_slots(const StorageFile& replica, LogId log) {
+  VARVE_TRY_ASSIGN(const std::uint64_t size, replica.size());
+  const ReplicaLayout& layout = size >= wide_layout.file_bytes ? wide_layout : narrow_layout;
+  PositionSlots slots{layout.file_bytes, layout.copies[1] - layout.copies[0]};
+  std::vector<std::byte> slot(state_copy_bytes);
+  for (std::uint64_t i = 0; i < 2 && slots.of(i) < size; ++i) {
+    VARVE_TRY_ASSIGN(const std::size_t length, replica.read_at({slots.of(i)}, slot));
+    auto copy = decode_pin_copy(Bytes(slot).first(length), log, replica_name);
+    if (copy.has_value() && *copy && (*copy)->generation > slots.latest.generation)
+      slots.latest = std::move(**copy);
+  }
+  return slots;
 }
 
 // Returns null if there is no such file.
@@ -412,6 +437,24 @@ Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, 
     VARVE_TRY(create_reader_file(storage, stored.pin.name, copy));
   }
   return sync_pin_names(storage);  // always: the file's creator may have crashed before this step
+}
+
+Result<void> write_position_copy(StorageBackend& storage, LogId log, const PinList& positions) {
+  VARVE_TRY_ASSIGN(const auto file, storage.open(replica_name, OpenMode::write));
+  VARVE_TRY_ASSIGN(const PositionSlots slots, read_position_slots(*file, log));
+  if (slots.latest.pins == positions) return {};
+  const std::uint64_t generation = slots.latest.generation + 1;
+  const std::vector<std::byte> copy = encode_pins(positions, log, generation);
+  if (copy.size() > state_copy_bytes) return Error(Errc::invalid_argument, "too many positions");
+  // Room for both, so that later writes succeed on a full disk.
+  if (generation == 1) VARVE_TRY(file->allocate(slots.begin + slots.stride + state_copy_bytes));
+  return file->write_at({slots.of(generation)}, copy);
+}
+
+Result<PinList> read_position_copy(StorageBackend& storage, LogId log) {
+  VARVE_TRY_ASSIGN(const auto file, storage.open(replica_name, OpenMode::read));
+  VARVE_TRY_ASSIGN(PositionSlots slots, read_position_slots(*file, log));
+  return std::move(slots.latest.pins);
 }
 
 }  // namespace varve::inline v0::detail

@@ -170,6 +170,7 @@ void Replica::close(CloseStep step) {
   (void)guarded([this] { async_->queue().await_results(deadline_after(std::chrono::seconds(2))); });
   is_stopped_ = true;
   core_.options.replicator->stop();
+  if (writer_) writer_->copy_positions();
 }
 
 }  // namespace varve::inline v0::detail

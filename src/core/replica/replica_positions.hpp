@@ -28,6 +28,7 @@ class KnownPositions final : public ReplicaPositions {
     }
     const std::lock_guard lock(mutex_);
     listed_.swap(listed);
+    is_reported_ = true;
     lowest_ = std::move(needed);
     return lowest_ ? std::optional(lowest_->offset) : std::nullopt;
   }
@@ -35,6 +36,12 @@ class KnownPositions final : public ReplicaPositions {
   std::vector<NamedPin> list() const {
     const std::lock_guard lock(mutex_);
     return listed_;
+  }
+
+  // Until then, an empty list does not mean that there are no readers.
+  bool is_reported() const {
+    const std::lock_guard lock(mutex_);
+    return is_reported_;
   }
 
   std::optional<Hold> lowest() const override {
@@ -46,6 +53,7 @@ class KnownPositions final : public ReplicaPositions {
   mutable std::mutex mutex_;
   std::vector<NamedPin> listed_;
   std::optional<Hold> lowest_{};
+  bool is_reported_ = false;
 };
 
 }  // namespace varve::inline v0::detail

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "maintenance/position_copies.hpp"
 #include "replica/replica_image.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -432,7 +433,17 @@ OffsetRange ReplicaWriter::expired() const noexcept {
   return {start, std::max(start, Offset{end})};
 }
 
-Result<void> ReplicaWriter::save(Bytes state) { return answer_state(state_->save(state)); }
+// After an error a backup gets older positions, which is safe, and the next save() tries again.
+void ReplicaWriter::copy_positions() const {
+  if (!positions_->is_reported()) return;
+  (void)guarded(
+      [&] { (void)write_position_copy(*core_->storage, core_->log, positions_->list()); });
+}
+
+Result<void> ReplicaWriter::save(Bytes state) {
+  copy_positions();  // the state's sync covers them
+  return answer_state(state_->save(state));
+}
 
 Result<void> ReplicaWriter::answer_state(const Result<void>& written) {
   if (!written && !is_transient(written.error())) core_->fail(written.error());

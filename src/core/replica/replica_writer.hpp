@@ -77,6 +77,9 @@ class ReplicaWriter final : public ReplicaLog {
 
   const std::shared_ptr<KnownPositions>& positions() const noexcept { return positions_; }
 
+  // Writes the positions for backups; see position_copies.hpp. Not at the same time as save().
+  void copy_positions() const;
+
   // See Log::truncate_prefix. Any thread.
   Result<void> truncate_prefix(Offset new_start);
 
