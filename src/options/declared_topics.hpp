@@ -1,4 +1,4 @@
-// The topics that `varve serve` creates before it is ready. varve::stream defines the functions.
+// The topics that `varve serve` creates before it is ready. Each library defines its functions.
 #pragma once
 
 #include <cstdint>
@@ -45,3 +45,15 @@ VARVE_EXPORT std::shared_ptr<void> watch_declared_topics(Broker& broker,
                                                          const DeclaredTopics& topics);
 
 }  // namespace varve::inline v0::stream
+
+namespace varve::inline v0::cluster {
+
+struct Options;
+
+// As open_broker(). Until create_declared_topics() succeeds, this node's replicas already follow the
+// declared settings that keep more records.
+VARVE_EXPORT Result<stream::Broker> open_with_declared_settings(
+    const std::filesystem::path& directory, stream::BrokerOptions broker, Options options,
+    const stream::DeclaredTopics& topics);
+
+}  // namespace varve::inline v0::cluster

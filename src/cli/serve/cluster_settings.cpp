@@ -74,9 +74,10 @@ Result<void> ClusterSettings::resolve([[maybe_unused]] const Settings& settings,
 #ifdef VARVE_CLI_CLUSTER
 
 Result<stream::Broker> ClusterSettings::open(const std::filesystem::path& directory,
-                                             const stream::BrokerOptions& broker) const {
-  if (!is_on()) return stream::Broker::open(directory, broker);
-  auto opened = cluster::open_broker(directory, broker, options_);
+                                             const stream::BrokerOptions& broker,
+                                             const stream::DeclaredTopics& topics) const {
+  if (!is_on()) return stream::open_with_declared_settings(directory, broker, topics);
+  auto opened = cluster::open_with_declared_settings(directory, broker, options_, topics);
   if (!opened) return with_remedy(opened.error(), "--cluster");
   report(*broker.logger, LogLevel::info, "listening",
          {{"listener", "cluster"}, {"address", cluster::status(*opened).address}});
@@ -94,8 +95,9 @@ void hand_over_leadership(const stream::Broker& broker) { cluster::hand_over(bro
 #else
 
 Result<stream::Broker> ClusterSettings::open(const std::filesystem::path& directory,
-                                             const stream::BrokerOptions& broker) const {
-  if (!is_on()) return stream::Broker::open(directory, broker);
+                                             const stream::BrokerOptions& broker,
+                                             const stream::DeclaredTopics& topics) const {
+  if (!is_on()) return stream::open_with_declared_settings(directory, broker, topics);
   return Error(Errc::invalid_argument,
                "--cluster needs a build with -DVARVE_WITH_RAFT=ON -DVARVE_WITH_CLUSTER=ON");
 }

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "options/declared_topics.hpp"
 #include "settings.hpp"
 #include "varve/cluster/options.hpp"
 #include "varve/stream/broker.hpp"
@@ -23,7 +24,8 @@ class ClusterSettings {
 
   // A member of a cluster is not ready when this returns.
   Result<stream::Broker> open(const std::filesystem::path& directory,
-                              const stream::BrokerOptions& broker) const;
+                              const stream::BrokerOptions& broker,
+                              const stream::DeclaredTopics& topics = {}) const;
 
  private:
   cluster::Options options_;

@@ -87,10 +87,7 @@ Result<stream::Broker> open_unless_stopped(const std::filesystem::path& director
            {{"signal", std::int64_t{signals.signal()}}});
     signals.die_of_it();
   });
-  if (!configuration.cluster.is_on())
-    return stream::open_with_declared_settings(directory, configuration.broker,
-                                               configuration.topics);
-  return configuration.cluster.open(directory, configuration.broker);
+  return configuration.cluster.open(directory, configuration.broker, configuration.topics);
 }
 
 // Returns once this node can serve, or after a signal. Its listeners already run, for health probes.

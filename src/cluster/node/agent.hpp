@@ -69,6 +69,11 @@ class Agent {
   std::uint64_t values_revision() const { return values_revision_; }
   Collector& collector() { return collector_; }
 
+  // Before open().
+  void set_config_in_force(NodeCore::ConfigInForce rule) {
+    core_.config_in_force = std::move(rule);
+  }
+
  private:
   template <class T>
   using Respond = Done<Response<T>>;

@@ -1,4 +1,4 @@
-#include "options/declared_topics.hpp"
+#include "stream/client/declared_topics.hpp"
 
 #include <algorithm>
 #include <span>
@@ -53,18 +53,30 @@ bool lowers_quorum(const TopicMetadata& topic, const TopicConfig& config,
   return !before || !after || after->write_quorum < before->write_quorum;
 }
 
-// Whether the topic's settings are valid with these changes, delete no more than they do now, and
-// keep an acknowledged record as safe.
-bool is_harmless(const Catalog& catalog, const TopicMetadata& topic, const TopicConfig& changes) {
-  TopicConfig config = changes;
-  config.insert(topic.config.begin(), topic.config.end());
+TopicConfig changed_config(const TopicConfig& config, TopicConfig changes) {
+  changes.insert(config.begin(), config.end());
+  return changes;
+}
+
+// Whether the settings `to` are valid, delete no more than `from`, and cache no more writes.
+bool keeps_as_much(const Catalog& catalog, const TopicConfig& from, const TopicConfig& to) {
   const TopicConfig overrides = catalog.topic_overrides();
   // With one replica, no standby keeps write.caching from taking effect.
-  const auto before = resolve_settings(topic.config, catalog.options(), 1, overrides);
-  const auto after = resolve_settings(config, catalog.options(), 1, overrides);
+  const auto before = resolve_settings(from, catalog.options(), 1, overrides);
+  const auto after = resolve_settings(to, catalog.options(), 1, overrides);
   return before && after && deletion_warnings(*before, *after).empty() &&
-         (before->write_caching || !after->write_caching) &&
+         (before->write_caching || !after->write_caching);
+}
+
+bool is_harmless(const Catalog& catalog, const TopicMetadata& topic, const TopicConfig& changes) {
+  const TopicConfig config = changed_config(topic.config, changes);
+  return keeps_as_much(catalog, topic.config, config) &&
          !lowers_quorum(topic, config, catalog.options());
+}
+
+bool decides_deletion(std::string_view setting) {
+  return setting.starts_with("retention.") || setting.starts_with("delete.") ||
+         setting.ends_with(".compaction.lag.ms") || setting == "cleanup.policy";
 }
 
 void log_declaration(const Catalog& catalog, LogLevel level, std::string_view event,
@@ -188,6 +200,20 @@ Result<Broker> open_with_declared_settings(const std::filesystem::path& director
   VARVE_TRY_ASSIGN(auto volume, open_file_volume(directory));
   VARVE_TRY_ASSIGN(auto service, open_local_node(std::move(volume), options, apply));
   return Broker(std::move(service));
+}
+
+// Together and then singly, as apply_declared_settings() will.
+TopicConfig with_declared_retention(const Catalog& catalog, TopicConfig config,
+                                    const DeclaredTopic& wanted) {
+  TopicConfig declared = declared_config(wanted);
+  std::erase_if(declared, [](const auto& one) { return !decides_deletion(one.first); });
+  const auto adopt = [&](const TopicConfig& changes) {
+    TopicConfig next = changed_config(config, changes);
+    if (next != config && keeps_as_much(catalog, config, next)) config = std::move(next);
+  };
+  adopt(declared);
+  for (const auto& setting : declared) adopt(TopicConfig{setting});
+  return config;
 }
 
 void expect_declared_topics(Broker& broker, const DeclaredTopics& topics) {

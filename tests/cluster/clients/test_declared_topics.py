@@ -29,6 +29,31 @@ class DeclaredTopics(unittest.TestCase):
             self.assertIn("has write.quorum=2", health)
             self.assertIn("has min.insync.replicas=2", health)
 
+    def test_a_raised_retention_applies_before_the_old_one_runs(self):
+        with Cluster() as cluster:
+            def consume(topic):
+                return varve("consume", topic, "-b", cluster.bootstrap, check=False)
+
+            def is_empty(topic):
+                done = consume(topic)
+                return done.returncode == 0 and done.stdout == ""
+
+            def expire_and_declare(node):
+                # As after a long stop, the records have expired by the rule that is stored.
+                node.settings["topics.defaults.retention.ms"] = 1
+                # Three nodes can never create `wide`, so they never store the raised retention.
+                node.settings["topics.declared"] = "kept:retention.ms=7d;wide:1:5"
+
+            for topic in ("kept", "other"):
+                varve("produce", topic, "-b", cluster.bootstrap, text="v\n")
+            cluster.kill(expire_and_declare)
+            for node in cluster.nodes:
+                node.launch()
+            wait_until(lambda: is_empty("other"), "the expiry of the undeclared topic")
+            cluster.restart(lambda node: node.settings.update(
+                {"topics.declared": "kept:retention.ms=7d"}))
+            self.assertEqual(consume("kept").stdout, "v\n")
+
 
 if __name__ == "__main__":
     unittest.main()

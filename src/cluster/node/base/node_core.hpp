@@ -24,6 +24,7 @@ namespace varve::inline v0::cluster {
 // make the node look dead. Unless a member says otherwise, it is for that strand only.
 struct NodeCore {
   using Task = stream::Task;
+  using ConfigInForce = std::function<stream::TopicConfig(const TopicRecord&)>;
 
   NodeCore(stream::Context& context, Options settings)
       : broker(context), options(std::move(settings)), local(context) {}
@@ -95,6 +96,8 @@ struct NodeCore {
   Transport transport;
   Relay relay{transport};
   raft::CallHandler receive;  // of the messages that this node sends to itself
+  // The settings that this node's replicas of a topic follow. For any thread.
+  ConfigInForce config_in_force = [](const TopicRecord& topic) { return topic.config; };
   const std::uint64_t boot = broker.options.environment->random() | 1;
 
   Identity identity;

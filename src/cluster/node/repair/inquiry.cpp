@@ -120,7 +120,7 @@ Result<Disposal> Inquiry::judge(const RetiredReplica& copy, Reach reach) {
       std::min({log->high_watermark(), stream::as_offset(copy.committed), offsets.end});
   VARVE_TRY_ASSIGN(evidence.leader, ask_leader(replica, *log, committed));
   const auto settings = stream::resolve_settings(
-      metadata_->topic(replica.group.topic)->config, core_.broker.options,
+      core_.config_in_force(*metadata_->topic(replica.group.topic)), core_.broker.options,
       metadata_->assignment(replica.group)->factor, core_.broker.deletion.topic_overrides());
   const stream::CopyQuery query{offsets, committed, evidence.leader->local_start,
                                 settings ? settings->retention : Retention()};

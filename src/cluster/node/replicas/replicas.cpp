@@ -347,7 +347,7 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
   std::shared_ptr<const stream::TopicSettings> settings;
   if (topic != nullptr) {
-    slot.applied = {topic->config, wanted.factor, core_.write_quorum(group),
+    slot.applied = {core_.config_in_force(*topic), wanted.factor, core_.write_quorum(group),
                     core_.broker.deletion.topic_overrides()};
     auto resolved = resolve(slot.applied);
     if (!resolved) return fail(group, slot, resolved.error());
@@ -430,8 +430,8 @@ void Replicas::configure(const GroupId& group, Slot& slot, const Assignment& wan
   if (!partition || slot.record->generation != wanted.generation) return;
   if (std::exchange(slot.start_offset, wanted.start_offset) != wanted.start_offset)
     partition->set_start_offset(wanted.start_offset);
-  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, core_.write_quorum(group),
-               core_.broker.deletion.topic_overrides()};
+  Applied next{core_.config_in_force(*core_.metadata->topic(group.topic)), wanted.factor,
+               core_.write_quorum(group), core_.broker.deletion.topic_overrides()};
   if (next == slot.applied) return;
   slot.applied = std::move(next);
   const auto settings = resolve(slot.applied);
