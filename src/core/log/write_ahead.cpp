@@ -16,8 +16,12 @@ namespace {
 // Applies the records from `next` to the high watermark, and moves `next` past them.
 Result<void> apply_records(const Log& log, Offset& next, const RecordHandler& apply,
                            const ReplayOptions& options) {
-  VARVE_TRY(LogAccess::impl(log).check_in_range(next));
-  Reader reader = log.reader(next, {.until = std::max(next, log.high_watermark())});
+  LogImpl& impl = LogAccess::impl(log);
+  VARVE_TRY(impl.check_in_range(next));
+  refresh(*impl.core);
+  // Not high_watermark(): the reader would then wait for syncs that the caller knows nothing of.
+  const Offset end{impl.core->visible_end(Visible::committed)};
+  Reader reader = log.reader(next, {.until = std::max(next, end)});
   for (;;) {
     while (reader.advance()) {
       next = reader.record().offset + 1;

@@ -242,7 +242,7 @@ std::optional<Error> Consumer::Impl::note_outcome(const FetchPartition& wanted,
   }
   cursor.paused_until = Clock::now() + pause_after_error;
   if (status.code == Errc::unknown_topic_or_partition) return std::nullopt;
-  const Error error = partition_error(wanted.from, status, available_offsets(status.code, result));
+  Error error = partition_error(wanted.from, status, available_offsets(status.code, result));
   if (!cursor.resume) return error;
   return detail::advised(error, "; to go on without them, seek() to Consumer::resume_points()");
 }

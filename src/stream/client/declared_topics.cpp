@@ -97,7 +97,7 @@ Result<void> apply_if_harmless(Catalog& catalog, const std::string& name, TopicC
   AlterConfigRequest request{name};
   for (const auto& [setting, value] : changes)
     request.changes.push_back({setting, ConfigOp::set, value});
-  const Status status =
+  const auto status =
       wait_for<Status>([&](auto done) { catalog.alter_config(request, std::move(done)); });
   if (!status.ok())
     return catalog.cluster() && is_retriable(status.code) ? status.result() : Result<void>();
