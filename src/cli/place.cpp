@@ -117,7 +117,7 @@ bool is_before_data(const Log& log, Offset found, Timestamp time, TimeKind by) {
 
 Result<Offset> time_to_go_back(const Log& log, Offset found, Timestamp time, TimeKind by) {
   const bool by_append = by == TimeKind::append_time;
-  const Result<Offset> from =
+  Result<Offset> from =
       by_append ? first_appended_since(log, found, time) : unless_older_follow(log, found, time);
   if (!from) return from;
   const auto newest = newest_in(log, offsets_held(log), by);
@@ -154,7 +154,7 @@ Result<Offset> offset_of(const Log& log, const Place& place, Counting counting, 
 }
 
 Result<Offset> offset_to_change(const Log& log, const Place& place, TimeKind by, Change change) {
-  const Result<Offset> found = offset_of(log, place, Counting::exact, Visible::committed, by);
+  Result<Offset> found = offset_of(log, place, Counting::exact, Visible::committed, by);
   if (!found) return found;
   const OffsetRange held = offsets_held(log);
   if (*found > held.end || (*found < held.begin && change != Change::trim))

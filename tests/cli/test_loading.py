@@ -85,7 +85,7 @@ class Loading(unittest.TestCase):
         refused = varve("serve", "--help", variables=broken)
         self.assertEqual(refused.returncode, 3)
         self.assertIn(f"this call needs {name}", refused.stderr)
-        self.assertIn(f"{self.root / name}: file too short", refused.stderr)
+        self.assertIn("'ldd' on it", refused.stderr)
 
     def test_a_copy_of_the_built_file_finds_its_libraries(self) -> None:
         copy = shutil.copy(VARVE, self.root)

@@ -24,15 +24,14 @@ Result<Function*> load_function(const char* library, const char* name) {
   void* const loaded = ::dlopen(library, RTLD_LAZY | RTLD_LOCAL);
   void* const function = loaded != nullptr ? ::dlsym(loaded, name) : nullptr;
   if (function != nullptr) return reinterpret_cast<Function*>(function);
-  const char* const reason = ::dlerror();
   const char* const advice =
       ::getauxval(AT_SECURE) != 0
           ? "a program with file capabilities or setuid loads only the system's libraries, so "
             "remove them and use systemd's AmbientCapabilities= instead"
-          : "install varve with all its files";
+          : "install varve with all its files. If that one is there, 'ldd' on it names the library "
+            "that is missing";
   return Error(std::error_code(ELIBACC, std::generic_category()),
-               fmt::format("this call needs {} ({}); {}", library,
-                           reason != nullptr ? reason : "it cannot be loaded", advice));
+               fmt::format("this call needs {}; {}", library, advice));
 }
 
 int run_in(const char* library, int argc, char** argv) {

@@ -18,7 +18,7 @@ Result<void> apply_records(const Log& log, Offset& next, const RecordHandler& ap
                            const ReplayOptions& options) {
   LogImpl& impl = LogAccess::impl(log);
   VARVE_TRY(impl.check_in_range(next));
-  refresh(*impl.core);
+  if (impl.core->refresher) (void)impl.core->refresher->refresh();  // the reader reports errors
   // Not high_watermark(): the reader would then wait for syncs that the caller knows nothing of.
   const Offset end{impl.core->visible_end(Visible::committed)};
   Reader reader = log.reader(next, {.until = std::max(next, end)});
