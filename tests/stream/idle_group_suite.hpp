@@ -119,6 +119,7 @@ inline void check_packed_groups_are_rewound(const IdleGroupRig& rig) {
   calls.create("t", 2);
   for (std::int32_t i = 0; i < 2; ++i) calls.produce(batch_of({"a", "b", "c"}), {"t", i});
   std::vector<std::future<ItemErrors>> commits;
+  commits.reserve(230);
   for (int i = 0; i < 230; ++i)
     commits.push_back(calls.send(commit_of_all(fmt::format("g{}", i), 2, i % 10 == 0 ? 1 : 3)));
   for (auto& one : commits) REQUIRE(one.get().error == Errc::none);

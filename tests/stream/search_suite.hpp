@@ -45,13 +45,14 @@ inline Searched search_to_end(ServiceCalls& rig, SearchRequest request) {
   return all;
 }
 
+struct ModelRecord {
+  std::int32_t partition;
+  std::int64_t time;
+  std::string key, value, name, header;
+};
+
 // Random records in all codecs, with timestamps out of order, against a plain filter.
 inline void check_search_model(ServiceCalls& rig) {
-  struct Stored {
-    std::int32_t partition;
-    std::int64_t time;
-    std::string key, value, name, header;
-  };
   std::mt19937 random(5);
   const auto below = [&](std::uint32_t end) { return static_cast<std::int32_t>(random() % end); };
   const auto word = [&](std::int32_t size) {
@@ -62,14 +63,14 @@ inline void check_search_model(ServiceCalls& rig) {
   rig.create("m", 4, {{"retention.ms", "-1"}});
   auto codecs = compress::all_codecs();
   codecs.emplace_back();
-  std::vector<Stored> stored;
+  std::vector<ModelRecord> stored;
   for (const std::int32_t partition : {0, 1, 3}) {
     for (const auto& codec : codecs) {
       BatchBuilder batch;
       for (const std::int32_t time = below(100); batch.count() < 8;) {
         stored.push_back({partition, time + below(20), word(below(6)), word(below(40)), word(4),
                           word(below(6))});
-        const Stored& one = stored.back();
+        const ModelRecord& one = stored.back();
         const Header headers[] = {{"", std::nullopt}, {one.name, bytes(one.header)}};
         batch.add({bytes(one.key), bytes(one.value), headers}, Timestamp(Millis(one.time)));
       }
@@ -86,7 +87,7 @@ inline void check_search_model(ServiceCalls& rig) {
       return in.find(query.text) != std::string::npos;
     };
     Strings expected;
-    for (const Stored& one : stored) {
+    for (const ModelRecord& one : stored) {
       if ((query.partitions.empty() || one.partition != 0) && one.time >= query.from_ms &&
           one.time < query.until_ms &&
           ((query.in_key && has(one.key)) || (query.in_value && has(one.value)) ||
