@@ -249,12 +249,12 @@ int zero_pages(std::byte* begin, std::size_t size) noexcept {
   return ::mmap(begin, size, PROT_READ | PROT_WRITE, flags, -1, 0) == MAP_FAILED ? -1 : 0;
 }
 
-// macOS on ARM reports a bad page as BUS_ADRALN.
 bool holds_constants(const void* address) noexcept {
   Dl_info image{};
   return ::dladdr(address, &image) != 0;
 }
 
+// macOS on ARM reports a bad page as BUS_ADRALN.
 BusError bus_error(const siginfo_t& info) noexcept {
   const bool is_fault =
       info.si_code == BUS_ADRERR || info.si_code == BUS_OBJERR || info.si_code == BUS_ADRALN;
