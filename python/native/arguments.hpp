@@ -28,6 +28,26 @@ NamedReaderOptions to_reader_options(PyObject* start, bool durable, PyObject* ex
 // A name, a path or a setting, which has no null character.
 std::string to_text(PyObject* object);
 
+// A tuple of "name=value", as a null-terminated array.
+class SettingLines {
+ public:
+  explicit SettingLines(PyObject* tuple) {
+    for (Py_ssize_t i = 0, count = PyTuple_Size(tuple); i < count; ++i)
+      lines_.push_back(to_text(PyTuple_GetItem(tuple, i)));
+    for (const std::string& line : lines_) pointers_.push_back(line.c_str());
+    pointers_.push_back(nullptr);
+  }
+
+  SettingLines(const SettingLines&) = delete;
+  SettingLines& operator=(const SettingLines&) = delete;
+
+  const char* const* get() const noexcept { return pointers_.data(); }
+
+ private:
+  std::vector<std::string> lines_;
+  std::vector<const char*> pointers_;
+};
+
 // Lends the bytes of objects, which stay valid and unchanged without the GIL. It needs the GIL to be
 // destroyed.
 class Loans {

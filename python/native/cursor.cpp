@@ -141,7 +141,10 @@ Ref Cursor::watch(Completions& completions, PyObject* tag) {
   PendingWatch pending(completions, tag);
   {
     const Lock lock = lock_open();
-    pending.watch = without_gil([&] { return reader_->watch(*pending.ready); }).value();
+    if (reader_->at_end())  // another thread has just taken the last record
+      (*pending.ready)({});
+    else
+      pending.watch = without_gil([&] { return reader_->watch(*pending.ready); }).value();
     watchers_.add(pending);
   }
   return box<PendingWatch>(std::move(pending));
@@ -164,6 +167,16 @@ void Cursor::commit(PyObject* offset) {
 std::uint64_t Cursor::dropped() {
   const Lock lock = lock_open();
   return reader_->dropped();
+}
+
+bool Cursor::at_end() {
+  const Lock lock = lock_open();
+  return reader_->at_end();
+}
+
+bool Cursor::at_batch_end() {
+  const Lock lock = lock_open();
+  return reader_->at_batch_end();
 }
 
 void Cursor::close() {

@@ -52,11 +52,13 @@ class Cursor {
   void seek(PyObject* offset);
   void commit(PyObject* offset);
   std::uint64_t dropped();
+  bool at_end();
+  bool at_batch_end();
+  bool may_wait() { return !kind_.is_newest_first && !at_end(); }
   void close();
 
   // These take no lock, and also work after close().
   bool follows() const { return kind_.follows; }
-  bool may_wait() const { return !kind_.is_newest_first; }
   Offset offset() const { return {offset_.load(std::memory_order_relaxed)}; }
 
  private:

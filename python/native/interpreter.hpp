@@ -107,13 +107,16 @@ class ReleasedGil {
   ReleasedGil& operator=(const ReleasedGil&) = delete;
   ~ReleasedGil() { restore(thread_); }
 
-  // Takes the GIL for as long as check_signals() needs it.
-  void handle_signals() const {
+  // Takes the GIL for as long as `work` runs.
+  template <class Work>
+  void with_gil(const Work& work) const {
     const auto release = [](PyThreadState*) { PyEval_SaveThread(); };
     restore(thread_);
     const std::unique_ptr<PyThreadState, decltype(release)> held(thread_, release);
-    check_signals();
+    work();
   }
+
+  void handle_signals() const { with_gil(check_signals); }
 
  private:
   // Inside the destructor, which is noexcept, the compiler may leave out the trap.

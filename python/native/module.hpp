@@ -13,11 +13,15 @@ using SharedLog = std::shared_ptr<Log>;
 
 void add_appends(PyObject* module);
 void add_arguments(PyObject* module);
+void add_backups(PyObject* module);
 void add_batches(PyObject* module);
+void add_checkpoint_files(PyObject* module);
 void add_completions(PyObject* module);
 void add_deadlines(PyObject* module);
 void add_errors(PyObject* module);
+void add_events(PyObject* module);
 void add_logs(PyObject* module);
+void add_metrics(PyObject* module);
 void add_opening(PyObject* module);
 void add_pins(PyObject* module);
 void add_readers(PyObject* module);

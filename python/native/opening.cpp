@@ -9,6 +9,7 @@
 #include "c/modules.hpp"
 #include "c/settings.hpp"
 #include "deadline.hpp"
+#include "events.hpp"
 #include "module.hpp"
 #include "varve/detail/state/waiting_open.hpp"
 #include "varve/journal.hpp"
@@ -17,23 +18,6 @@ namespace varve::inline v0::python {
 namespace {
 
 using JournalHandle = Closable<std::shared_ptr<Journal>>;
-
-// A tuple of "name=value", as a null-terminated array.
-class SettingLines {
- public:
-  explicit SettingLines(PyObject* tuple) {
-    for (Py_ssize_t i = 0, count = PyTuple_Size(tuple); i < count; ++i)
-      lines_.push_back(to_text(PyTuple_GetItem(tuple, i)));
-    for (const std::string& line : lines_) pointers_.push_back(line.c_str());
-    pointers_.push_back(nullptr);
-  }
-
-  const char* const* get() const noexcept { return pointers_.data(); }
-
- private:
-  std::vector<std::string> lines_;
-  std::vector<const char*> pointers_;
-};
 
 // `keys` is a tuple of ids and secrets, in pairs.
 std::shared_ptr<const Cipher> to_cipher(PyObject* keys) {
@@ -49,8 +33,9 @@ std::shared_ptr<const Cipher> to_cipher(PyObject* keys) {
 }
 
 Ref open_log(PyObject* directory, PyObject* settings, PyObject* journal, PyObject* keys,
-             PyObject* timeout) {
+             PyObject* timeout, PyObject* events) {
   Options options;
+  options.logger = to_logger(events);
   options.open_timeout = Deadline(timeout).left();
   if (journal != Py_None) options.journal = *unbox<JournalHandle>(journal).get();
   if (keys != Py_None) options.cipher = to_cipher(keys);
@@ -66,9 +51,10 @@ Ref open_log(PyObject* directory, PyObject* settings, PyObject* journal, PyObjec
   return box<SharedLog>(make_shared_value(open()));
 }
 
-Ref open_journal(PyObject* directory, PyObject* settings) {
+Ref open_journal(PyObject* directory, PyObject* settings, PyObject* events) {
   const std::string path = to_text(directory);
-  const JournalOptions options = c::parse_journal_settings(SettingLines(settings).get()).value();
+  JournalOptions options = c::parse_journal_settings(SettingLines(settings).get()).value();
+  options.logger = to_logger(events);
   return box<JournalHandle>(without_gil([&] { return Journal::open(path, options); }).value(),
                             Closed{"the journal is closed"});
 }

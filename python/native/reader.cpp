@@ -5,6 +5,7 @@
 
 #include "arguments.hpp"
 #include "binding.hpp"
+#include "c/until.hpp"
 #include "cursor.hpp"
 #include "module.hpp"
 
@@ -16,15 +17,17 @@ Ref make_reader(PyObject* reader_class, const SharedLog& log, Reader reader, Cur
                         kind);
 }
 
-Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, bool follows,
-              bool durable, bool newest_first) {
+Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, PyObject* until,
+              bool follows, bool durable, bool newest_first) {
   if (follows && newest_first)
     refuse(PyExc_ValueError, "follow and newest_first exclude each other");
   const std::optional<Offset> from = to_optional_offset(start, "start");
   const Visible visible = durable ? Visible::durable : Visible::acknowledged;
+  const ReadOptions options{to_optional_offset(until, "until"), visible, newest_first};
+  if (from) c::check_until(*from, "start", options).value();
   Reader reader = without_gil([&] {
     const auto edge = [&] { return newest_first ? log->end_offset() : log->start_offset(); };
-    return log->reader(from ? *from : edge(), {.visible = visible, .newest_first = newest_first});
+    return log->reader(from ? *from : edge(), options);
   });
   return make_reader(reader_class, log, std::move(reader), {visible, follows, false, newest_first});
 }
@@ -63,6 +66,8 @@ void add_readers(PyObject* module) {
   add_function<&Cursor::seek>(module, "reader_seek");
   add_function<&Cursor::commit>(module, "reader_commit");
   add_function<&Cursor::dropped>(module, "reader_dropped");
+  add_function<&Cursor::at_end>(module, "reader_at_end");
+  add_function<&Cursor::at_batch_end>(module, "reader_at_batch_end");
   add_function<&Cursor::close>(module, "reader_close");
   add_function<&Cursor::follows>(module, "reader_follows");
   add_function<&Cursor::may_wait>(module, "reader_may_wait");

@@ -4,6 +4,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "arguments.hpp"
 #include "binding.hpp"
@@ -46,13 +47,14 @@ bool is_checkpoint_due(const SharedLog& log, PyObject* bytes_min) {
 
 Result<void> set_value(const SharedLog& log, PyObject* name, PyObject* value) {
   Loans loans;
-  const std::string key = to_text(name);
+  const std::string_view key = text(loans.bytes_of(name));
   const std::optional<Bytes> stored = loans.optional_bytes_of(value);
   return without_gil([&] { return store_value(*log, key, stored); });
 }
 
 Result<std::optional<std::string>> get_value(const SharedLog& log, PyObject* name) {
-  const std::string key = to_text(name);
+  Loans loans;
+  const std::string_view key = text(loans.bytes_of(name));
   return without_gil([&] { return load_value(*log, key); });
 }
 

@@ -3,6 +3,7 @@
 import enum
 
 from . import _native
+from ._verify import VerifyReport
 from ._wording import in_python_terms
 
 
@@ -39,11 +40,13 @@ class Error(Exception):
     - damaged_offsets: with CORRUPT, the offsets that cannot be read.
     - available_offsets: with OFFSET_OUT_OF_RANGE, the offsets that the log had for the call.
     - actual_end: with CONFLICT, the offset that the append would have got.
+    - report: with CORRUPT from verify, all that it found.
     """
 
     damaged_offsets: "range | None" = None
     available_offsets: "range | None" = None
     actual_end: "int | None" = None
+    report: "VerifyReport | None" = None
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(code, message)

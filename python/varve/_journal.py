@@ -1,10 +1,15 @@
 """Journal: one sync for the appends to many logs."""
 
 import os
-from typing import NoReturn
+from functools import partial
+from typing import TYPE_CHECKING, NoReturn
 
-from . import _arguments, _native
+from . import _arguments, _loop, _native
 from ._arguments import Milliseconds, StrPath
+from ._events import Events
+
+if TYPE_CHECKING:
+    import logging
 
 
 class Journal:
@@ -16,15 +21,20 @@ class Journal:
     def __init__(self, directory: StrPath, *, write_back_bytes: int | None = None,
                  write_back_age_ms: Milliseconds | None = None, flush_bytes_max: int | None = None,
                  file_mode: int | None = None, direct_io: bool | None = None,
-                 **untyped: NoReturn) -> None:
+                 logger: "logging.Logger | None" = None, **untyped: NoReturn) -> None:
         """Opens the journal in a directory of its own, which is created if it is missing.
+
+        `logger` is as for a Log.
 
         Raises the errors of opening a Log; Code.INVALID_ARGUMENT also if the directory holds one.
         """
         settings = {"write_back_bytes": write_back_bytes, "write_back_age_ms": write_back_age_ms,
                     "flush_bytes_max": flush_bytes_max, "file_mode": file_mode,
                     "direct_io": direct_io, **untyped}
-        self._journal = _native.open_journal(os.fsencode(directory), _arguments.settings(settings))
+        opening = partial(_native.open_journal, os.fsencode(directory),
+                          _arguments.settings(settings))
+        self._events = Events(logger)
+        self._journal = self._events.open(opening)
 
     @property
     def uses_direct_io(self) -> bool:
@@ -50,10 +60,20 @@ class Journal:
 
         Raises the errors of Log.close.
         """
-        _native.close_journal(self._journal)
+        try:
+            _native.close_journal(self._journal)
+        finally:
+            self._events.finish()
 
     def __enter__(self) -> "Journal":
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    async def __aenter__(self) -> "Journal":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Closes the journal while other tasks run. A cancellation does not stop that."""
+        await _loop.close_in_thread(self.close)

@@ -4,15 +4,21 @@ import os
 from collections.abc import Mapping
 from datetime import timedelta
 from functools import partial
-from typing import Literal, NoReturn
+from typing import TYPE_CHECKING, Literal, NoReturn
 
-from . import _arguments, _loop, _native
+from . import _arguments, _checkpoint_files, _loop, _native
 from ._arguments import Data, Milliseconds, StrPath
+from ._checkpoint_files import CheckpointReader, Save
 from ._compaction import Compaction, CompactionReport
 from ._data import Time
+from ._events import Events
 from ._journal import Journal
+from ._metrics import Metric, metrics_of
 from ._reader import Reader
 from ._records import Batch, Checkpoint, Headers, Pin, Record, StoredRecord, to_batch
+
+if TYPE_CHECKING:
+    import logging
 
 Ack = Literal["disk", "os"]
 
@@ -24,6 +30,7 @@ class Log:
         self, directory: StrPath, *,
         journal: Journal | None = None,
         keys: Mapping[int, bytes] | None = None,
+        logger: "logging.Logger | None" = None,
         open_timeout_ms: float | timedelta | None = None,
         access: Literal["read_write", "read_only"] | None = None,
         create: bool | None = None,
@@ -44,6 +51,7 @@ class Log:
         segment_bytes: int | None = None,
         segment_age_ms: Milliseconds | None = None,
         batch_bytes_max: int | None = None,
+        keep_batch_ends: bool | None = None,
         index_interval_bytes: int | None = None,
         page_cache_bytes: int | None = None,
         reserve_bytes: int | None = None,
@@ -62,18 +70,26 @@ class Log:
         small single record is stored uncompressed.
         `untyped` takes them as they are spelled there; type checkers refuse that.
 
+        `logger` gets the events of docs/reference/logging.md, from its present level on and on a
+        thread of their own. A record has the attributes `event` (the name) and `fields` (a dict).
+        If its handlers fall 4,096 events behind, `events_dropped` reports what they miss.
+
         Raises Code.LOCKED (another writer has it), Code.CORRUPT, Code.NOT_A_LOG,
         Code.UNSUPPORTED_FORMAT, Code.INVALID_ARGUMENT (a setting), Code.NO_SPACE or OSError.
         """
         settings = dict(locals())
-        for name in ("self", "directory", "journal", "keys", "open_timeout_ms", "untyped"):
+        for name in ("self", "directory", "journal", "keys", "logger", "open_timeout_ms",
+                     "untyped"):
             del settings[name]
         settings.update(untyped)
-        self._log = _native.open_log(
-            os.fsencode(directory), _arguments.settings(settings),
+        opening = partial(
+            _native.open_log, os.fsencode(directory), _arguments.settings(settings),
             None if journal is None else journal._journal,
             None if keys is None else tuple(keys.items()),
             0 if open_timeout_ms is None else _arguments.milliseconds(open_timeout_ms) / 1000)
+        self._is_writer = access != "read_only"
+        self._events = Events(logger)
+        self._log = self._events.open(opening)
 
     def close(self) -> None:
         """Makes all records durable and unlocks the log. It may be repeated.
@@ -81,13 +97,23 @@ class Log:
         Raises Code.FAILED, Code.NO_SPACE or OSError. Records that were not yet durable may then be
         lost.
         """
-        _native.close_log(self._log)
+        try:
+            _native.close_log(self._log)
+        finally:
+            self._events.finish()
 
     def __enter__(self) -> "Log":
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    async def __aenter__(self) -> "Log":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Closes the log while other tasks run. A cancellation does not stop that."""
+        await _loop.close_in_thread(self.close)
 
     def append(self, value: Data | None, *, key: Data | None = None, headers: Headers = (),
                timestamp_ms: Time | None = None, ack: Ack = "disk", expected_end: int | None = None,
@@ -162,20 +188,22 @@ class Log:
         """
         _native.sync(self._log)
 
-    def read(self, start: int | None = None, *, follow: bool = False, durable: bool = False,
-             newest_first: bool = False) -> Reader:
-        """Iterates from `start`, or from the first record.
+    def read(self, start: int | None = None, *, until: int | None = None, follow: bool = False,
+             durable: bool = False, newest_first: bool = False) -> Reader:
+        """Iterates from `start`, or from the first record, and stops before the offset `until`.
 
-        With `follow` it waits for new records until the reader or the log is closed. With `durable`
-        it returns only records that survive power loss.
+        With `follow` it waits for new records up to `until`, or until the reader or the log is
+        closed. With `durable` it returns only records that survive power loss.
 
         With `newest_first` it returns the records below `start` in descending order, or all from
-        the newest on. That reader always continues below its offset, and never waits.
+        the newest on, down to and including `until`. That reader always continues below its offset,
+        and never waits.
 
-        Raises ValueError for `follow` with `newest_first`. Reading raises the errors of
-        Reader.poll, also for a `start` that is out of range.
+        Raises Code.INVALID_ARGUMENT if `until` lies behind `start`, and ValueError for `follow`
+        with `newest_first`. A `start` that is out of range is reported by the first read; see
+        Reader.poll.
         """
-        return _native.read(Reader, self._log, start, follow, durable, newest_first)
+        return _native.read(Reader, self._log, start, until, follow, durable, newest_first)
 
     def read_one(self, offset: int) -> StoredRecord:
         """Returns the record at exactly that offset. Use read for consecutive records.
@@ -324,8 +352,11 @@ class Log:
         """All pins, in the order of their names. Raises Code.CORRUPT, Code.CLOSED or OSError."""
         return _by_name(_native.pins(self._log))
 
-    def checkpoint(self, offset: int, state: Data, *, keep_from: int | None = None) -> None:
+    def checkpoint(self, offset: int, state: Data | Save, *, keep_from: int | None = None) -> None:
         """Atomically stores the state after all records below `offset`, and removes those records.
+
+        `state` may be a function that writes it to a binary file, such as
+        `lambda file: pickle.dump(state, file)`. If that raises, the log is unchanged.
 
         Pinned records and those from `keep_from` on stay. If `offset` is above the end, the log
         drops all records and continues there.
@@ -335,7 +366,10 @@ class Log:
         log needs an encryption key), Code.NO_SPACE, Code.READ_ONLY or Code.CLOSED. After
         Code.FAILED or OSError, reopen the log to see the outcome.
         """
-        _native.checkpoint(self._log, offset, state, keep_from)
+        if callable(state):
+            _checkpoint_files.save_checkpoint(self._log, offset, state, keep_from)
+        else:
+            _native.checkpoint(self._log, offset, state, keep_from)
 
     def last_checkpoint(self) -> Checkpoint | None:
         """Reads and verifies the checkpoint, if there is one.
@@ -345,12 +379,45 @@ class Log:
         found = _native.last_checkpoint(self._log)
         return None if found is None else Checkpoint(*found)
 
+    def open_checkpoint(self) -> CheckpointReader | None:
+        """Opens the checkpoint as a file, if there is one. Raises the errors of last_checkpoint."""
+        return _checkpoint_files.open_checkpoint(self._log)
+
     def remove_checkpoint(self) -> None:
         """Durably deletes the checkpoint, if there is one.
 
         Raises Code.NO_SPACE, Code.FAILED, Code.READ_ONLY or Code.CLOSED.
         """
         _native.remove_checkpoint(self._log)
+
+    def backup(self, directory: StrPath, *, time_percent: int | None = None,
+               file_mode: int | None = None, share: bool | None = None) -> range:
+        """Copies the log to `directory`, and returns the offsets in the copy.
+
+        The copy is a durable, verified log with each record that was appended before the call, and
+        with the checkpoint, pins and values. `directory` must be empty, and is created if it is
+        missing; its parents are not. This log may be read-only, and its writer may be running.
+
+        The work takes `time_percent` of the time: by default 25 beside a writer, and otherwise 100.
+        `share` hard-links sealed segments, so damage to one is then damage to both.
+
+        An error or Ctrl-C leaves no backup. Raises Code.INVALID_ARGUMENT, Code.LOCKED (`directory`
+        is in use), Code.CORRUPT (the log or its copy is damaged), Code.NO_SPACE,
+        Code.UNSUPPORTED_FORMAT, Code.FAILED, Code.CLOSED or OSError: ENOTEMPTY, or EAGAIN if a
+        writer kept replacing segments.
+        """
+        settings = {"time_percent": time_percent, "file_mode": file_mode, "share": share}
+        return _native.backup(self._log, os.fsencode(directory), _arguments.settings(settings))
+
+    def metrics(self) -> dict[str, Metric]:
+        """A copy of the metrics, by names such as "varve_records_appended_total".
+
+        Counters start at 0 when the log is opened. A read-only log has only the gauges of its
+        state. See prometheus_text for the reply to a scrape.
+
+        Raises Code.CLOSED in a forked child.
+        """
+        return metrics_of(self._log, self._is_writer)
 
     def key_usage(self, key_id: int) -> int:
         """How many records and checkpoints need the key, plus 1 for values. Reads the whole log.

@@ -7,7 +7,7 @@ from ._arguments import Data
 from ._log import Log
 
 
-def store_value(log: Log, name: str, value: Data | None) -> None:
+def store_value(log: Log, name: str | bytes, value: Data | None) -> None:
     """Durably replaces a small value, such as a vote, usually with one sync. None removes it.
 
     After a crash the log has the earlier value or the new one. All values of a log may take 1 MiB
@@ -20,7 +20,7 @@ def store_value(log: Log, name: str, value: Data | None) -> None:
     _native.store_value(log._log, name, value)
 
 
-def load_value(log: Log, name: str) -> bytes | None:
+def load_value(log: Log, name: str | bytes) -> bytes | None:
     """The value, or None if there is none.
 
     Raises Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a key is missing), Code.FAILED, Code.CLOSED or

@@ -193,3 +193,18 @@ def run_other_tasks() -> Awaitable[None]:
 async def in_thread(work: Callable[[], object]) -> None:
     import asyncio
     await asyncio.to_thread(work)
+
+
+async def close_in_thread(close: Callable[[], object]) -> None:
+    """Not on the loop's executor, whose threads may all be waiting for this very close."""
+    import asyncio
+    from concurrent.futures import ThreadPoolExecutor
+    executor = ThreadPoolExecutor(1, "varve-close")
+    try:
+        closing = asyncio.wrap_future(executor.submit(close))
+    except RuntimeError:  # no thread starts, or the interpreter is exiting
+        close()
+        return
+    finally:
+        executor.shutdown(wait=False)
+    await asyncio.shield(closing)

@@ -31,6 +31,23 @@ class Reader(_native.Cursor):
         """How many records this named reader has skipped, because drop_oldest had deleted them."""
         return _native.reader_dropped(self)
 
+    @property
+    def at_end(self) -> bool:
+        """Whether no record is left to come, which tells the end from a timeout.
+
+        That is when the reader is at its `until`, or has read newest first to the start.
+        """
+        return _native.reader_at_end(self)
+
+    @property
+    def at_batch_end(self) -> bool:
+        """Whether the record that was just returned is known to end an append.
+
+        The records up to it then split no atomic batch. Small appends are told apart only if the
+        writer has `keep_batch_ends`.
+        """
+        return _native.reader_at_batch_end(self)
+
     def seek(self, offset: int) -> None:
         """Moves the reader, so that it reads `offset` next.
 
@@ -42,6 +59,8 @@ class Reader(_native.Cursor):
     def poll(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next record, or None after `timeout` seconds; a timeout of None has no limit.
 
+        It returns None at once if the reader is at_end.
+
         Raises Code.CORRUPT (a named reader must seek to continue), Code.OFFSET_OUT_OF_RANGE (seek
         to continue), Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.CLOSED (the reader
         is closed, or has read all of a closed log), Code.FAILED (no more records can come) or
@@ -51,13 +70,15 @@ class Reader(_native.Cursor):
 
     async def poll_async(self, timeout: float | None = 0) -> StoredRecord | None:
         """Like poll, but other tasks run while it waits. Raises the errors of poll."""
-        deadline = _native.deadline(timeout if _native.reader_may_wait(self) else 0)
+        deadline = _native.deadline(timeout)
         # No await follows a read, so a cancellation cannot lose the record.
         record = _native.reader_continue_turn(self)
         while record is None:
             await _loop.run_other_tasks()
             if (record := _native.reader_begin_turn(self)) is None:
                 if (seconds := _native.seconds_left(deadline)) == 0:
+                    break
+                if not _native.reader_may_wait(self):
                     break
                 await _loop.completions().watch(partial(_native.reader_watch, self), seconds)
         return record
@@ -113,6 +134,13 @@ class Reader(_native.Cursor):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    async def __aenter__(self) -> "Reader":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Closes the reader while other tasks run. A cancellation does not stop that."""
+        await _loop.close_in_thread(self.close)
 
     def _commits(self) -> Commits:
         """Made at the first use, because most readers never commit."""

@@ -140,6 +140,13 @@ class SharedReader:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    async def __aenter__(self) -> "SharedReader":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Closes the pool while other tasks run. A cancellation does not stop that."""
+        await _loop.close_in_thread(self.close)
+
     def _begin_iteration(self) -> None:
         if not self._stopped:
             _native.pool_check_open(self._pool, self._log._log)

@@ -1,13 +1,12 @@
 // The functions of varve/c/backup.h.
-#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "c/convert.hpp"
 #include "c/handle.hpp"
+#include "c/intact.hpp"
 #include "c/settings.hpp"
 #include "c/status.hpp"
-#include "varve/detail/base/error_facts.hpp"
 #include "varve/inspect.hpp"
 #include "varve/snapshot.hpp"
 
@@ -43,18 +42,6 @@ class OwnedVerifyReport : public varve_verify_report {
   std::vector<varve_damage> views_;
   std::vector<const varve_damage*> pointers_;
 };
-
-// The error names the first damage that affects records, or else the first of all.
-Result<void> check_intact(const std::string& directory, const std::vector<Damage>& damage) {
-  if (damage.empty()) return {};
-  const auto lost = std::find_if(damage.begin(), damage.end(),
-                                 [](const Damage& one) { return !one.offsets.empty(); });
-  const Damage& named = lost != damage.end() ? *lost : damage.front();
-  std::string text = directory + ": " + named.file + ": " + named.what;
-  if (damage.size() > 1) text += " (and " + std::to_string(damage.size() - 1) + " more)";
-  const Error error(Errc::corrupt, text + "; restore a backup or run `varve salvage`");
-  return lost != damage.end() ? detail::with_damage(error, lost->offsets) : error;
-}
 
 }  // namespace
 }  // namespace varve::inline v0::c

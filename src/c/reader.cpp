@@ -14,6 +14,7 @@
 #include "c/record_copy.hpp"
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
+#include "c/until.hpp"
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/log_handle.hpp"
 
@@ -82,11 +83,9 @@ int open_unnamed(const Log& log, Offset from, std::optional<Offset> until, uint3
   const bool newest_first = (flags & backwards) != 0;
   const auto visible = visible_of(flags & ~backwards);
   if (!visible) return fail(visible.error());
-  if (until && (newest_first ? *until > from : *until < from))
-    return fail(Error(Errc::invalid_argument, "until (" + std::to_string(until->value) + ") is " +
-                                                  (newest_first ? "above" : "below") + " from (" +
-                                                  std::to_string(from.value) + ")"));
-  *reader = new varve_reader{log.reader(from, {until, *visible, newest_first}), newest_first};
+  const ReadOptions options{until, *visible, newest_first};
+  if (const auto valid = check_until(from, "from", options); !valid) return fail(valid.error());
+  *reader = new varve_reader{log.reader(from, options), newest_first};
   return VARVE_OK;
 }
 
@@ -225,6 +224,10 @@ VARVE_C_EXPORT int varve_reader_seek(varve_reader* reader, uint64_t offset) {
 
 VARVE_C_EXPORT uint64_t varve_reader_offset(const varve_reader* reader) {
   return reader == nullptr ? 0 : reader->reader.next_offset().value;
+}
+
+VARVE_C_EXPORT int varve_reader_at_batch_end(const varve_reader* reader) {
+  return reader != nullptr && reader->reader.at_batch_end() ? 1 : 0;
 }
 
 VARVE_C_EXPORT int varve_reader_at_end(const varve_reader* reader) {

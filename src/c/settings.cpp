@@ -139,6 +139,7 @@ constexpr Setting<Options> log_settings[] = {
     {"file_mode", [](Value v, Options& o) { return v.to(o.file_mode, 8); }},
     {"first_offset", [](Value v, Options& o) { return v.to(o.first_offset.value); }},
     {"index_interval_bytes", [](Value v, Options& o) { return v.to(o.index_interval_bytes); }},
+    {"keep_batch_ends", [](Value v, Options& o) { return v.to(o.keep_batch_ends); }},
     {"key_file", [](Value v, Options& o) { return v.to(o.cipher); }},
     {"log_bytes_max", [](Value v, Options& o) { return v.to(o.log_bytes_max); }},
     {"open_timeout_ms", [](Value v, Options& o) { return v.to(o.open_timeout); }},

@@ -86,6 +86,24 @@ static void a_reader_goes_backwards_without_waiting(void) {
   OK(varve_close(log));
 }
 
+static void a_reader_tells_where_each_append_ends(void) {
+  const char* const settings[] = {"keep_batch_ends=true", NULL};
+  const varve_record records[2] = {{{NULL, 0}, {"a", 1}, NULL, 0, 0, 0},
+                                   {{NULL, 0}, {"b", 1}, NULL, 0, 0, 0}};
+  varve_log* log;
+  varve_reader* reader;
+  OK(varve_open("log", settings, &log));
+  for (int i = 0; i < 2; ++i) OK(varve_append(log, records, 2, VARVE_ACK_OS, NULL));
+  OK(varve_reader_open(log, 0, 0, &reader));
+  for (int i = 0; i < 4; ++i) {
+    next(reader);
+    CHECK(varve_reader_at_batch_end(reader) == i % 2);
+  }
+  CHECK(varve_reader_at_batch_end(NULL) == 0);
+  varve_reader_close(reader);
+  OK(varve_close(log));
+}
+
 static void a_reader_stops_at_its_limit_without_waiting(void) {
   varve_log* log = open_numbers();
   varve_reader* reader;
@@ -488,6 +506,7 @@ static void bad_arguments_of_backups_and_metrics_are_named(void) {
 static const struct test_case cases[] = {
     CASE(one_record_outlives_its_log),
     CASE(a_reader_goes_backwards_without_waiting),
+    CASE(a_reader_tells_where_each_append_ends),
     CASE(a_reader_stops_at_its_limit_without_waiting),
     CASE(reads_by_offset_notice_compacted_records),
     CASE(the_name_of_a_value_may_be_any_bytes),

@@ -5,9 +5,7 @@ VARVE_TEST_MODULES names the optional modules that its library has.
 
 import ast
 import asyncio
-import dataclasses
 import gc
-import inspect
 import os
 import re
 import sys
@@ -173,17 +171,6 @@ class Package(Case):
         with self.fails(Code.INVALID_ARGUMENT, "unknown setting 'size'"):
             self.open("other", size=1)
         self.assertRaises(FileNotFoundError, self.open, "missing/log")
-
-    def test_every_setting_is_a_typed_argument(self):
-        source = (ROOT / "src/c/settings.cpp").read_text()
-        tables = re.findall(r"Setting<(?:Journal)?Options> \w+\[\].*?^\};", source, re.M | re.S)
-        names = re.findall(r'^    \{"([\w.]+)",', "".join(tables), re.M)
-        typed = {*inspect.signature(varve.Log).parameters,
-                 *inspect.signature(varve.Journal).parameters,
-                 *(f"compaction_{field.name}" for field in dataclasses.fields(varve.Compaction))}
-        self.assertEqual(typed - {name.replace(".", "_") for name in names},
-                         {"directory", "journal", "keys", "untyped"})
-        self.assertEqual([name for name in names if name.replace(".", "_") not in typed], [])
 
     def test_settings_take_durations_and_the_spellings_of_c(self):
         self.open("new", retention_age_ms=timedelta(days=7), open_timeout_ms=timedelta(seconds=1))

@@ -104,6 +104,12 @@ class Errors(Case):
             varve.Journal(self.folder / "journal", write_back_age_ms=0)
         with self.fails(Code.INVALID_ARGUMENT, r"with Log\.open_reader"):
             self.open().read().commit()
+        with self.fails(Code.INVALID_ARGUMENT, "the setting retention_age_ms must"):
+            self.open(retention_age_ms=-1)
+        with self.fails(Code.INVALID_ARGUMENT, "the setting Compaction.min_lag_ms must"):
+            self.open(compaction=varve.Compaction(min_lag_ms=-1))
+        with self.fails(Code.INVALID_ARGUMENT, "use one of: .* sync_every_ms"):
+            self.open(sync_every=1)
 
     def test_every_option_in_a_message_of_the_core_has_a_name_in_python(self):
         sources = [*ROOT.glob("src/core/*/*pp"), *ROOT.glob("include/varve/detail/*/*pp")]

@@ -80,6 +80,11 @@ uint64_t varve_reader_offset(const varve_reader* reader);
  * the start. Otherwise 0, and VARVE_END was a timeout. Errors: none; NULL gives 0. */
 int varve_reader_at_end(const varve_reader* reader);
 
+/* 1 if the record that varve_reader_next has just returned is known to end an append, so that the
+ * records up to it split no atomic batch. Small appends are told apart only if the writer has the
+ * setting keep_batch_ends. Errors: none; NULL gives 0. */
+int varve_reader_at_batch_end(const varve_reader* reader);
+
 /* Waits until a reader at `offset` has something to read, or returns VARVE_END after `timeout_ms`;
  * a negative one has no limit. `flags` is as for a reader that goes forwards. It needs no reader, so other threads can
  * use that meanwhile. Errors: CLOSED, FAILED, OFFSET_OUT_OF_RANGE, an errno. */
