@@ -1,4 +1,4 @@
-# Prometheus alert rules for varve's broker; see docs/operations/monitoring.md.
+# Prometheus alert rules for varve's broker; see docs/operations/health.md.
 # They expect the scrape job "varve". Adjust the thresholds to your workload.
 groups:
   - name: varve

@@ -1,5 +1,5 @@
 // The TLS certificates that the servers and Raft nodes of this process use. Each of them reloads its
-// files when they change; see docs/operations/tls.md.
+// files when they change; see docs/operations/security.md.
 #pragma once
 
 #include <chrono>

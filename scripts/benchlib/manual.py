@@ -4,6 +4,7 @@ import math
 import re
 import statistics
 import tomllib
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -89,15 +90,27 @@ def is_stable(formula: str, figures: Figures) -> bool:
     return all(spread_of(figures[name]) <= UNSTABLE_SPREAD for name in FIGURE.findall(formula))
 
 
-def cell_of(formula: str, figures: Figures) -> str:
-    return rounded(value_of(formula, figures)) if is_stable(formula, figures) else "unstable"
+def cell_of(cell: str, figures: Figures) -> str:
+    if not FIGURE.search(cell):
+        return cell
+    return rounded(value_of(cell, figures)) if is_stable(cell, figures) else ""
 
 
 def table(head: list[str], rows: list[list[str]], figures: Figures) -> list[str]:
-    cells = [[cell_of(cell, figures) if FIGURE.search(cell) else cell for cell in row]
-             for row in rows]
-    alignment = ["--:" if any(map(FIGURE.search, column)) else "---" for column in zip(*rows)]
-    return [f"| {' | '.join(row)} |" for row in [head, alignment, *cells]]
+    """Leaves an unstable figure blank, and leaves out the rows and columns without a result."""
+    def has_result(cells: Iterable[str]) -> bool:
+        return any(FIGURE.search(cell) and is_stable(cell, figures) for cell in cells)
+
+    is_figure = [any(map(FIGURE.search, column)) for column in zip(*rows)]
+    shown = [at for at, column in enumerate(zip(*rows)) if not is_figure[at] or has_result(column)]
+    lines = [head, ["--:" if one else "---" for one in is_figure]]
+    label = ""  # an empty first cell continues the row above, which may be left out
+    for row in rows:
+        label = row[0] or label
+        if has_result(row):
+            lines.append([cell_of(cell, figures) for cell in [label, *row[1:]]])
+            label = ""
+    return [f"| {' | '.join(line[at] for at in shown)} |" for line in lines] if lines[2:] else []
 
 
 def chart(block: Block, figures: Figures) -> list[str]:

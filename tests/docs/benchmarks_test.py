@@ -46,8 +46,18 @@ class BenchmarkPage(unittest.TestCase):
         self.figures["scan/lmdb/100:records_per_s"] = Figure([1, 2e6, 2e6, 2.1e6, 9e6])
         manual.update(self.page, self.blocks, self.figures, ABOUT)
         after = self.page.read_text()
-        self.assertIn("| Sequential reads, records/s | 2,000,000 | unstable | 2,000,000 |", after)
+        self.assertIn("| Sequential reads, records/s | 2,000,000 |  | 2,000,000 |", after)
         self.assertIn('x-axis ["varve", "RocksDB", "SQLite"]', after)
+
+    def test_a_table_has_only_the_rows_and_columns_with_a_result(self):
+        figures = {"a/stable:x": Figure([5]), "a/wild:x": Figure([1, 5, 9])}
+        head = ["Load", "Log", "p50", "p99"]
+        rows = [["Small", "one", "a/wild:x", "a/wild:x"], ["", "two", "a/stable:x", "a/wild:x"],
+                ["", "three", "a/stable:x", ""]]
+        self.assertEqual(manual.table(head, rows, figures),
+                         ["| Load | Log | p50 |", "| --- | --- | --: |", "| Small | two | 5 |",
+                          "|  | three | 5 |"])
+        self.assertEqual(manual.table(head, rows[:1], figures), [])
 
     def test_a_section_with_its_own_file_system_is_filled_only_by_name(self):
         titles = ["On ext4 with a journal"]

@@ -46,7 +46,7 @@ class Entries(unittest.TestCase):
         self.assertIn("VarveDown", alerts)
         entries = [(page, name) for page, first, _ in rows()
                    for name in re.findall(r"`(Varve[A-Z]\w+)`", first)]
-        self.assertCountEqual(entries, [("operations/troubleshooting.md", one) for one in alerts])
+        self.assertCountEqual(entries, [("operations/health.md", one) for one in alerts])
 
     def test_each_event_has_one_entry(self):
         events = logged_events()

@@ -85,7 +85,7 @@ TEST_CASE("idle groups: nothing is evicted far from the limit") {
   CHECK(suite::offsets_of(rig, "overtaken") == "0");
 }
 
-// A 32nd of the memory and of the groups that docs/reference/budgets.md promises for 2 GiB.
+// A 32nd of the memory and of the groups that docs/operations/disk-space.md promises for 2 GiB.
 TEST_CASE("idle groups: default budgets hold 100,000 groups of 50 partitions in 2 GiB") {
   Rig rig([](BrokerOptions& options) {
     options.memory_bytes = 64u << 20;

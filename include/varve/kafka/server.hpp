@@ -39,7 +39,7 @@ struct Limits {
 
   // Per connection; 0: no limit. Bytes count in both directions, separately for requests with
   // records and for the others. A client that exceeds a rate for more than a second is slowed down,
-  // and told so in the response. docs/operations/quotas.md describes how.
+  // and told so in the response. docs/internals/budgets.md describes how.
   std::uint64_t requests_per_second_max = 0;
   std::uint64_t bytes_per_second_max = 0;
 

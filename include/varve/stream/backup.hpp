@@ -1,4 +1,4 @@
-// Backs up, restores, verifies and salvages a whole broker. docs/operations/backup.md is the guide.
+// Backs up, restores, verifies and salvages a whole broker. See docs/operations/recovery.md.
 //
 //   varve::stream::backup(broker, "/backup/monday").value();
 //   varve::stream::restore_broker("/backup/monday", "data").value();

@@ -167,7 +167,7 @@ struct BrokerOptions {
   bool fetch_from_followers = true;
 
   // Sizes the memory budgets of the broker and its servers, except those that are set. At least
-  // 32 MiB; 0: default_memory_bytes(). docs/reference/budgets.md lists the shares.
+  // 32 MiB; 0: default_memory_bytes(). docs/reference/configuration.md lists the shares.
   std::uint64_t memory_bytes = 0;
   // Among how many servers their share of `memory_bytes` is divided. At least 1.
   std::uint32_t server_count = 2;

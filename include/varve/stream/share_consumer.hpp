@@ -18,7 +18,7 @@
 namespace varve::inline v0::stream {
 
 // Group settings by Kafka's names, such as {"share.record.lock.duration.ms", "60000"}, as listed in
-// docs/reference/queues.md.
+// docs/reference/stream-options.md.
 using GroupConfig = std::map<std::string, std::string, std::less<>>;
 
 struct ShareConsumerOptions {

@@ -4,7 +4,7 @@
 //   auto server = varve::kafka::Server::start(broker, {.observer = monitor}).value();
 //   std::string page = monitor->metrics();
 //
-// docs/operations/monitoring.md describes the setup, docs/reference/metrics.md the metrics.
+// docs/operations/health.md describes the setup, docs/reference/metrics.md the metrics.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
 // BrokerClock: the Environment of a broker whose application supplies none. See
-// docs/operations/clocks.md.
+// docs/broker/guarantees.md.
 #pragma once
 
 #include <atomic>

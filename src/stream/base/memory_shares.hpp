@@ -1,4 +1,4 @@
-// How BrokerOptions::memory_bytes is divided. docs/reference/budgets.md has the same table.
+// How BrokerOptions::memory_bytes is divided. docs/reference/configuration.md has the same table.
 #pragma once
 
 #include <algorithm>

@@ -16,9 +16,9 @@ from jvm import JAVA, TOOLS
 from varve_cluster import varve
 from varve_server import TIMEOUT, wait_until
 
-GUIDE = Path(__file__).resolve().parents[3] / "docs/broker/moving-from-kafka.md"
-SERVE, PROPERTIES, MIRROR, USERS, COMPARE, DESCRIBE = re.findall(r"(?s)```\w+\n(.*?)```",
-                                                                 GUIDE.read_text())
+PAGE = Path(__file__).resolve().parents[3] / "docs/broker/kafka.md"
+GUIDE = PAGE.read_text().split("\n## Moving from Kafka\n")[1]
+SERVE, PROPERTIES, MIRROR, USERS, COMPARE, DESCRIBE = re.findall(r"(?s)```\w+\n(.*?)```", GUIDE)
 DAY_MS = 86_400_000
 
 
@@ -36,7 +36,7 @@ def set_config(address, topic, config):
 class Migration(unittest.TestCase):
     # The guide adds the retention with a restart, and the target has it from the start.
     settings = dict(re.findall(r"--set (\S+)=(\S+)", SERVE)
-                    + re.findall(r"`--set (topics\.\S+)=(\w+)`", GUIDE.read_text()))
+                    + re.findall(r"`--set (topics\.\S+)=(\w+)`", GUIDE))
 
     def setUp(self):
         self.old, self.new = self.kafka.running().bootstrap, self.target.bootstrap

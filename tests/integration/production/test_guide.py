@@ -12,7 +12,7 @@ from varve_cluster import json_lines
 from varve_server import wait_until
 
 GUIDE = (ROOT / "docs/operations/production.md").read_text()
-TLS = (ROOT / "docs/operations/tls.md").read_text()
+TLS = (ROOT / "docs/operations/security.md").read_text().split("### Create certificates\n")[1]
 CERTIFICATE_FUNCTIONS = re.findall(r"```sh\n(.*?)```", TLS, re.S)[0]
 NODES = [f"db{number}.example.com" for number in range(1, 5)]
 

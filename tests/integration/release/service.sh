@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/operations/service.md inside a bare Debian system, with the release in /dist and the
+# Follows docs/operations/deployment.md inside a bare Debian system, with the release in /dist and the
 # sources in /checkout. systemd does not run there, so this script starts the unit's command.
 set -euo pipefail
 export SYSTEMD_OFFLINE=1 # systemctl only enables and disables
@@ -19,8 +19,8 @@ fail() {
 # follow HEADING: runs the commands of a section, for the archive $name.
 follow() {
   local commands
-  commands=$(awk -v heading="## $1" '/^## / { found = $0 == heading } /^```$/ { inside = 0 }
-    found && inside; /^```sh/ { inside = 1 }' /checkout/docs/operations/service.md |
+  commands=$(awk -v heading="### $1" '/^##+ / { found = $0 == heading } /^```$/ { inside = 0 }
+    found && inside; /^```sh/ { inside = 1 }' /checkout/docs/operations/deployment.md |
     sed "s/^release=.*/release=$name/; /^systemctl/s/ --now//")
   [[ -n $commands ]] || fail "'$1' has no commands"
   bash -euc "$commands"
