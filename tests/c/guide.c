@@ -1,4 +1,4 @@
-/* Runs the consumer of docs/library/c-api.md, on a clock that advances 100 ms with each record. */
+/* Runs the consumer of docs/log/c.md, on a clock that advances 100 ms with each record. */
 #include "support.h"
 
 static uint64_t handled, stop_at;

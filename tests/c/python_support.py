@@ -26,7 +26,7 @@ def begun(reader):
 
 
 def guide_program(heading):
-    guide = (ROOT / "docs/library/python.md").read_text()
+    guide = (ROOT / "docs/log/python.md").read_text()
     return re.search(rf"# {heading}\n.*?```python\n(.*?)```", guide, re.S)[1]
 
 

@@ -89,7 +89,7 @@ class Library(unittest.TestCase):
         self.assertEqual([call for call in calls if call.endswith("False")], [])
 
     def test_the_guide_has_every_setting(self):
-        guide = (ROOT / "docs/library/c-api.md").read_text()
+        guide = (ROOT / "docs/log/c.md").read_text()
         table = (ROOT / "src/c/settings.cpp").read_text()
         settings = re.findall(r'^    \{"([\w.]+)",', table, re.M)
         self.assertIn("access", settings)

@@ -5,7 +5,7 @@ import re
 import unittest
 
 import varve
-from python_support import ROOT, Case, values
+from python_support import ROOT, Case, guide_program, values
 from varve import Code
 
 
@@ -21,7 +21,7 @@ def replayed(log, **options):
 
 class WriteAhead(Case):
     def test_the_guide_keeps_its_table(self):
-        program = program_of("write-ahead-log.md")
+        program = guide_program("A write-ahead log")
         self.assertEqual(self.run_python(program), "1\n")
         self.assertEqual(self.run_python(program.replace("due(log)", "due(log, 0)")), "2\n")
         self.assertEqual(self.run_python(program), "3\n")

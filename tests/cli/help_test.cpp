@@ -1,4 +1,4 @@
-// The help of every command fits a terminal and matches docs/reference/cli.md.
+// The help of every command fits a terminal and matches the manual.
 #include <algorithm>
 #include <fstream>
 #include <map>
@@ -54,8 +54,10 @@ FlagNames flags_in_help(const std::string& help) {
 // The flags in the synopsis and the first column of each section, by its heading. A section also
 // has the flags of the sections that it links to as "#NAME-flags".
 std::map<std::string, FlagNames> flags_in_reference() {
-  std::ifstream page(docs_dir / "reference/cli.md");
-  REQUIRE(page.is_open());
+  std::stringstream page;
+  for (const char* name : {"log/command.md", "reference/cli.md"})
+    page << std::ifstream(docs_dir / name).rdbuf();
+  REQUIRE(page.good());
   std::map<std::string, FlagNames> sections;
   std::multimap<std::string, std::string> links;
   std::string heading;
@@ -67,7 +69,7 @@ std::map<std::string, FlagNames> flags_in_reference() {
     if (line.starts_with("`" + heading)) add_flags_in(line.substr(0, line.find('`', 1)), flags);
     for (const std::string shared :
          {"Connection", "Input", "Node", "Topic", "Queue", "ACL", "Administration", "Store"}) {
-      std::string anchor = "(#" + shared + "-flags)";
+      std::string anchor = "#" + shared + "-flags)";
       for (char& c : anchor) c = static_cast<char>(std::tolower(c));
       if (line.find(anchor) == std::string::npos) continue;
       links.emplace(heading, shared + " flags");
@@ -116,7 +118,7 @@ TEST_CASE("cli: the reference has every command with exactly its flags", "[cli][
   const std::map<std::string, FlagNames> reference = flags_in_reference();
   for (const auto& [name, help] : helps) {
     if (help.find("\nCommands:\n") != std::string::npos) continue;
-    INFO("docs/reference/cli.md, section '### " << name << "'");
+    INFO("docs/log/command.md or docs/reference/cli.md, section '### " << name << "'");
     CHECK(reference.contains(name));
     if (!reference.contains(name)) continue;
     FlagNames flags = flags_in_help(help);

@@ -46,5 +46,8 @@ add_test(NAME "docs: the site keeps the order, links and lists of the pages" #
 add_test(NAME "docs: each alert, event and page has one entry" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/entries.py")
 
+add_test(NAME "docs: the first book stands alone, and has each option's default" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/first_book_test.py")
+
 add_test(NAME "docs: the benchmark page is filled from one run" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/benchmarks_test.py")

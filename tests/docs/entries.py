@@ -2,6 +2,7 @@
 
 import re
 import unittest
+from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -15,6 +16,7 @@ SOURCES = "\n".join(
     for path in (ROOT / folder).rglob("*")
     if path.suffix in (".h", ".hpp", ".cpp")
 )
+CITATION = re.compile(r'(?:"([\w ]+)\\?" in )?\bdocs/([\w/-]+\.md)')  # "Heading" in the page
 LEVELS = {"debug", "info", "warn", "error"}
 
 NAME = r'(?:[\w.]+\s*\?\s*"\w+"\s*:\s*)?"\w+"'  # a literal, or a choice of two
@@ -37,6 +39,18 @@ def rows():
 def logged_events():
     sites = " ".join(site for pattern in EVENT_SITES for site in re.findall(pattern, SOURCES))
     return set(re.findall(r'"(\w+)"', sites)) - LEVELS
+
+
+def citations() -> Iterator[tuple[str, str, str]]:
+    """Yields the file, the page and any heading of each mention of a page outside the manual."""
+    folders = "bench cmake examples include packaging python scripts src tests".split()
+    for path in [ROOT / "dev", ROOT / "pyproject.toml",
+                 *(path for folder in folders for path in (ROOT / folder).rglob("*"))]:
+        # site_test.py makes up its pages, and links.py checks Markdown.
+        if path.is_file() and path.name != "site_test.py" and path.suffix not in (".md", ".pyc"):
+            text = path.read_text(encoding="utf-8", errors="replace")
+            for heading, page in CITATION.findall(text) if "docs/" in text else []:
+                yield str(path.relative_to(ROOT)), page, heading
 
 
 class Entries(unittest.TestCase):
@@ -73,9 +87,11 @@ class Entries(unittest.TestCase):
         self.assertCountEqual(listed, PAGES.keys() - {"README.md"})
 
     def test_the_pages_that_the_sources_cite_exist(self):
-        cited = set(re.findall(r"\bdocs/([\w/-]+\.md)", SOURCES))
-        self.assertTrue(cited)
-        self.assertEqual(cited - PAGES.keys(), set())
+        cited = list(citations())
+        self.assertIn("log/deleting.md", [page for _, page, _ in cited])
+        self.assertEqual([(file, page) for file, page, _ in cited if page not in PAGES], [])
+        self.assertEqual([(file, heading) for file, page, heading in cited
+                          if heading and f"# {heading}\n" not in PAGES[page]], [])
 
 
 if __name__ == "__main__":

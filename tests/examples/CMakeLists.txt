@@ -29,6 +29,13 @@ add_test(NAME "examples: the queue delivers every job through kills"
                  $<TARGET_FILE:example_queue>)
 set_tests_properties("examples: the queue delivers every job through kills" PROPERTIES LABELS examples)
 
+if(TARGET varve_cli)
+  add_test(NAME "examples: the queue is backed up and repaired as the manual shows"
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/repair_queue.py"
+                   $<TARGET_FILE:example_queue> $<TARGET_FILE:varve_cli>)
+  set_tests_properties("examples: the queue is backed up and repaired as the manual shows" PROPERTIES LABELS examples)
+endif()
+
 foreach(name IN ITEMS outbox worker_pool)
   add_test(NAME "examples: ${name} survives kills, damage and a full disk"
            COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/fault_readers.py" ${name}

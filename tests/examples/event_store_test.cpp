@@ -1,4 +1,4 @@
-// Gives the program of docs/library/event-store.md each kind of unknown outcome.
+// Gives examples/event_sourced.cpp each kind of unknown outcome.
 #include <chrono>
 #include <cstdint>
 #include <deque>

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-GUIDE = (ROOT / "docs/library/event-store.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/library/patterns.md").read_text(encoding="utf-8")
 
 
 def first_block(language: str) -> str:
@@ -17,8 +17,6 @@ def first_block(language: str) -> str:
 
 
 def check_guide(program: Path, directory: Path) -> None:
-    source = (ROOT / "examples/event_sourced.cpp").read_text(encoding="utf-8")
-    assert first_block("cpp") == source[source.index("#include"):], "the guide has another program"
     (directory / "event_sourced").symlink_to(program)
     output = subprocess.check_output(first_block("sh"), shell=True, cwd=directory, text=True)
     assert output == first_block("text"), output

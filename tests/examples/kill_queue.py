@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Kills both processes of docs/library/queue.md in turn. Usage: kill_queue.py PROGRAM"""
+"""Kills both processes of docs/log/queue.md in turn. Usage: kill_queue.py PROGRAM"""
 
 import random
 import subprocess
@@ -85,7 +85,7 @@ def run(program: str, directory: Path, started: list[Process]) -> None:
 
 
 def main() -> None:
-    guide = (ROOT / "docs/library/queue.md").read_text().split("```")[1].removeprefix("cpp\n")
+    guide = (ROOT / "docs/log/queue.md").read_text().split("```")[1].removeprefix("cpp\n")
     assert (ROOT / "examples/queue.cpp").read_text().endswith(guide), "the guide differs"
     started: list[Process] = []
     with tempfile.TemporaryDirectory() as temporary:

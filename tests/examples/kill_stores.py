@@ -145,7 +145,9 @@ class Store:
 
 def main():
     name, test, program = sys.argv[1:4]
-    guide = (ROOT / f"docs/library/{name.replace('_', '-')}.md").read_text().split("```")[1]
+    page = {"write_ahead_log": "docs/log/write-ahead-log.md",
+            "raft_store": "docs/library/raft-store.md"}[name]
+    guide = (ROOT / page).read_text().split("```")[1]
     assert (ROOT / f"examples/{name}.cpp").read_text().endswith(guide.removeprefix("cpp\n"))
     subject = {"write_ahead_log": Table, "raft_store": Store}[name]
     if len(sys.argv) == 5:  # in its own mount namespace

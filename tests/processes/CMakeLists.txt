@@ -34,7 +34,7 @@ target_link_libraries(varve_guide_counters PRIVATE varve::raft)
 set_target_properties(varve_guide_counters PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_guide_counters)
 include(../docs/excerpt.cmake)
-varve_doc_excerpt(varve_guide_counters library/state-machine.md "The program" counters.inc)
+varve_doc_excerpt(varve_guide_counters library/state-machine.md "A state machine" counters.inc)
 set(name "processes: the state machine of the guide survives kills")
 add_test(NAME "${name}" COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_state_machine.py"
                                 $<TARGET_FILE:varve_guide_counters>)

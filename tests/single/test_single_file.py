@@ -17,7 +17,7 @@ from linked_features import check_no_feature
 
 ROOT = Path(__file__).resolve().parents[2]
 GENERATOR = [sys.executable, "-B", ROOT / "scripts/amalgamate.py"]
-PAGE = "docs/library/single-file.md"
+PAGE = "docs/log/build.md"
 STRICT = ["-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow", "-Wundef", "-Werror"]
 INCLUDE = "#include <varve/varve.hpp>\n"
 HEADER = "varve/varve.hpp"

@@ -52,7 +52,7 @@ for (const [query, expected] of [
   ['fsync', '.html'],
   ['dead letter', 'queue'],
   ['DLQ', 'broker/queues.html'],
-  ['WAL', 'library/write-ahead-log.html'],
+  ['WAL', 'log/write-ahead-log.html'],
   ['Models of state machines', 'internals/testing.html'],
 ]) {
   test(`the search finds ${query}`, async () => {
@@ -121,7 +121,7 @@ for (const file of ['configuration', 'cli', 'errors', 'metrics']) {
 }
 
 for (const [name, file] of Object.entries({
-  index: 'index.html', guide: 'library/queue.html', api: 'reference/api.html', log: 'reference/api/log.html',
+  index: 'index.html', guide: 'log/queue.html', api: 'reference/api.html', log: 'reference/api/log.html',
   configuration: 'reference/configuration.html',
 })) {
   test(`${file} fits a desktop and a phone`, async () => {

@@ -20,7 +20,7 @@ use() {
   python3 -m venv venv
   venv/bin/pip install --quiet --no-index /dist/varve_log-*.whl
   awk '/^```python/ { inside = 1; next } inside && /^```/ { exit } inside' \
-    /checkout/docs/library/python.md >sample.py
+    /checkout/docs/log/python.md >sample.py
   diff <(venv/bin/python sample.py) - <<<$'0 b\'paid\'\n1 b\'packed\'\n2 b\'shipped\''
   VARVE_TEST_MODULES="compress encrypt" venv/bin/python -B -m unittest discover -s /checkout/tests/c \
     -p 'test_package*.py'
