@@ -1,4 +1,4 @@
-// An event store for bank accounts. See docs/library/event-store.md.
+// An event store for bank accounts. See docs/library/patterns.md.
 //
 //   event_sourced [DIRECTORY] < COMMANDS
 //

@@ -1,4 +1,4 @@
-// A table in memory that survives crashes; see docs/library/write-ahead-log.md.
+// A table in memory that survives crashes; see docs/log/write-ahead-log.md.
 #include <exception>
 #include <iostream>
 #include <map>

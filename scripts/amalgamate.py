@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the core and its C API as one header. docs/library/single-file.md describes its use."""
+"""Writes the core and its C API as one header. docs/log/build.md describes its use."""
 
 import argparse
 import hashlib

@@ -41,7 +41,7 @@ VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_restore_target(
 
 // Says why the guarantees do not hold on the file system of `directory`, such as "ext4 without a
 // journal can lose synced files when the power fails". Empty if no reason is known, also if the
-// directory cannot be opened. See docs/fault-model.md. Any thread; it may wait for the disk.
+// directory cannot be opened. See docs/log/caveats.md. Any thread; it may wait for the disk.
 VARVE_EXPORT std::string file_system_risk(const std::filesystem::path& directory);
 
 }  // namespace varve::inline v0

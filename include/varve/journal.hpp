@@ -1,4 +1,4 @@
-// Journal: makes the appends to many logs durable with one sync. See docs/library/journal.md.
+// Journal: makes the appends to many logs durable with one sync. See docs/library/tuning.md.
 //
 //   auto journal = varve::Journal::open("data/_journal").value();
 //   auto orders = varve::Log::open("data/orders", {.journal = journal}).value();

@@ -181,7 +181,7 @@ struct Options {
   bool create = true;  // make the directory, but not those above it, and the log if there is none
 
   // Size of a segment: 16 KiB to 1 GiB, a multiple of 4096. A record never spans two segments. A
-  // segment may be sealed before it is full: see docs/library/retention.md. Disk space is
+  // segment may be sealed before it is full: see docs/log/deleting.md. Disk space is
   // freed by whole segments, so they are made smaller if this exceeds a quarter of the free space.
   // About 1 MiB of the active segment, or all of a smaller one, is kept ready on disk and in
   // memory: choose a smaller size if you have thousands of logs.

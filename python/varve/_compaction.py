@@ -9,7 +9,7 @@ from ._arguments import Milliseconds
 class Compaction:
     """When and how a log is compacted in the background. None keeps a default.
 
-    docs/library/retention.md describes the fields.
+    docs/log/options.md describes the fields.
     """
 
     min_dirty_ratio: float | None = None

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class Journal:
     """Pass it to each Log. After a crash a log needs its journal, so keep the two together.
 
-    Threads may share it. The settings are those of a journal in docs/library/c-api.md.
+    Threads may share it. The settings are those of a journal in docs/log/c.md.
     """
 
     def __init__(self, directory: StrPath, *, write_back_bytes: int | None = None,

@@ -65,7 +65,7 @@ class Log:
 
         `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. A writer waits
         up to `open_timeout_ms` for its turn, and a read-only log for a writer to create it. The
-        other arguments are the settings of docs/library/c-api.md, with an underscore for each dot.
+        other arguments are the settings of docs/log/c.md, with an underscore for each dot.
         None keeps a default. `compression` works on each append by itself, so it needs batches: a
         small single record is stored uncompressed.
         `untyped` takes them as they are spelled there; type checkers refuse that.

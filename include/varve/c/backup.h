@@ -15,7 +15,7 @@ extern "C" {
  * checkpoint, pins and values. `directory` must be empty, and is created if it is missing; its
  * parents are not. The copy is a durable log, and every byte of it is verified. Appends go on, and
  * `log` may be read-only. `settings` is as for varve_open, with the names `time_percent`,
- * `file_mode` and `share`; see docs/library/c-api.md. Sets *offsets to those in the copy, unless
+ * `file_mode` and `share`; see docs/log/c.md. Sets *offsets to those in the copy, unless
  * `offsets` is NULL.
  *
  * Errors, which leave no backup: INVALID_ARGUMENT, -ENOTEMPTY, LOCKED (`directory` is in use),

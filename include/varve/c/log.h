@@ -57,7 +57,7 @@ typedef struct varve_log varve_log;
 
 /* Opens the log in `directory`, creates it if there is none, and recovers it after a crash. Parent
  * directories are not created. `settings` is NULL, or a NULL-terminated array of "name=value"
- * strings; docs/library/c-api.md lists them. Sets *log, to NULL on an error.
+ * strings; docs/log/c.md lists them. Sets *log, to NULL on an error.
  * Errors: INVALID_ARGUMENT, LOCKED, CORRUPT, NOT_A_LOG, UNSUPPORTED_FORMAT, NO_SPACE, an errno. */
 int varve_open(const char* directory, const char* const* settings, varve_log** log);
 
