@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import varve
-from python_support import Case, begun, values
+from python_support import Case, begun, guide_program, values
 from varve import Code
 
 
@@ -42,6 +42,11 @@ class Backups(Case):
                              (values(log), 4, varve.Checkpoint(2, b"state")))
             self.assertEqual([varve.load_value(copy, name) for name in ("a\0b", "a")],
                              [b"value", None])
+
+    def test_the_program_of_the_guide(self) -> None:
+        quiet = "import logging; logging.disable()\n"  # this file system may cause a warning
+        self.assertEqual(self.run_python(quiet + guide_program("Back up and monitor")),
+                         "1\nrange(0, 1)\n")
 
     def test_settings_and_refusals(self) -> None:
         log = self.open()
