@@ -2,9 +2,13 @@
 
 import re
 from collections.abc import Callable, Iterator
+from itertools import cycle
 
 CODE_OR_LINK = re.compile(r"`[^`\n]*`|(?<=\]\()([^)\s]+)")
 ITEM = re.compile(r"(\d+\.|[-*]) ")
+CELL = re.compile(r"<t[hd]\b[^>]*>(.*?)</t[hd]>", re.DOTALL)
+TAG = re.compile(r"<[^>]*>")
+PHONE_COLUMNS = 44  # the characters that fit on a line, where a cell's padding counts for 5
 
 
 def lines_of(markdown: str) -> Iterator[tuple[str, bool]]:
@@ -50,12 +54,19 @@ def from_github(markdown: str) -> str:
 
 
 def fit_tables(html: str) -> str:
-    """Marks for site.css the tables of settings, and the words of code that could break."""
+    """Marks for site.css the wide tables, those of settings, and words of code that could break."""
     def words(code: re.Match[str]) -> str:
         return "<code>" + re.sub(r"\S*[-/?]\S*", r"<span>\g<0></span>", code[1]) + "</code>"
 
     def table(found: re.Match[str]) -> str:
-        mark = " data-settings" if "<th>Variable, flag</th>" in found[1] else ""
-        return f"<table{mark}>{re.sub(r'<code>([^<]*)</code>', words, found[1])}</table>"
+        body = re.sub(r"<code>([^<]*)</code>", words, found[1])
+        if "<th>Variable, flag</th>" in body:
+            return f"<table data-settings>{body}</table>"
+        rows = [[TAG.sub("", cell) for cell in CELL.findall(row)] for row in body.split("</tr>")]
+        if sum(max(map(len, column)) + 5 for column in zip(*rows[:-1])) <= PHONE_COLUMNS:
+            return f"<table>{body}</table>"
+        labels = cycle(label.replace('"', "&quot;") for label in rows[0])
+        body = re.sub(r"<td\b", lambda _: f'<td data-label="{next(labels)}"', body)
+        return f"<table data-wide>{body}</table>"
 
     return re.sub(r"<table>(.*?)</table>", table, html, flags=re.DOTALL)

@@ -15,7 +15,8 @@ from mkdocs.utils import get_relative_url
 from checkout import Checkout
 from dialect import fit_tables, from_github
 from groups import Mismatch
-from names import Name, declared_names, mark_rows, ranked
+from names import (HEADING_ORDER, Name, declared_names, flags_in_synopses, mark_rows, messages,
+                   ranked, sections)
 from navigation import Items, navigation
 from reference import ENTRY_PAGE, FOLDER, Reference, read_reference
 
@@ -35,6 +36,7 @@ NPM_FILES = {
 CONTRIBUTORS_PAGES = ("internals/", "source/")
 
 names: list[Name] = []  # of the pages that are built so far
+headings: list[Name] = []  # likewise
 
 
 def assets() -> dict[str, str | bytes]:
@@ -78,6 +80,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     try:
         reference = read_reference(ROOT)
         names[:] = declared_names(reference)
+        headings.clear()
         pages = pages_of(reference, files)
         config.nav = navigation(pages["README.md"], target_of)
         contents = assets() | {place: checkout.relink(text, f"docs/{place}")
@@ -100,8 +103,11 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
 
 def on_page_content(html: str, page: Page, **_: object) -> str:
     if not page.url.startswith(CONTRIBUTORS_PAGES):
-        html, found = mark_rows(html, page.url, str(page.title))
-        names.extend(found)
+        title = str(page.title)
+        html, found = mark_rows(html, page.url, title)
+        names.extend([*found, *flags_in_synopses(html, page.url, title)])
+        if not page.url.startswith(f"{FOLDER}/"):
+            headings.extend(heading for heading, _ in sections(html, page.url, title))
     html = fit_tables(html)
     if 'class="mermaid"' not in html:  # Mermaid is large
         return html
@@ -110,5 +116,9 @@ def on_page_content(html: str, page: Page, **_: object) -> str:
 
 def on_post_build(config: MkDocsConfig) -> None:
     script = (HERE / "names.js").read_text(encoding="utf-8")
-    Path(config.site_dir, "assets/names.js").write_text(
-        f"{{\nconst NAMES = {json.dumps(ranked(names))};\n{script}}}\n", encoding="utf-8")
+    errors = (ROOT / "src/core/runtime/error.cpp").read_text(encoding="utf-8")
+    lists = {"NAMES": ranked(names), "HEADINGS": ranked(headings, HEADING_ORDER),
+             "MESSAGES": messages(errors, names)}
+    constants = "".join(f"const {name} = {json.dumps(found)};\n" for name, found in lists.items())
+    Path(config.site_dir, "assets/names.js").write_text(f"{{\n{constants}{script}}}\n",
+                                                        encoding="utf-8")

@@ -44,6 +44,13 @@ class Dialect(unittest.TestCase):
         self.assertEqual(dialect.from_github("| `a\\|b` | c\\|d |\n\n`e\\|f`\n"),
                          "| `a|b` | c\\|d |\n\n`e\\|f`\n")
 
+    def test_only_a_wide_table_gets_labels_for_a_phone(self) -> None:
+        table = "<table><tr><th>A</th><th><code>B</code></th></tr><tr><td>a</td><td>{}</td></tr>"
+        narrow, wide = (table.format(text) + "</table>" for text in ("b", "b" * 50))
+        self.assertEqual(dialect.fit_tables(narrow), narrow)
+        self.assertRegex(dialect.fit_tables(wide),
+                         '^<table data-wide>.*<td data-label="A">a</td><td data-label="B">b')
+
 
 class Names(unittest.TestCase):
     def test_a_row_defines_the_names_of_a_cell_that_holds_nothing_else(self):
@@ -57,10 +64,20 @@ class Names(unittest.TestCase):
             "<tr><td><code>varve trim</code></td><td>A command</td></tr>", "p.html", "P")
         self.assertEqual([(one.name, one.address, one.text) for one in found], [
             ("full", "p.html#row-full", "No room"), ("Errc::full", "p.html#row-full", "No room"),
+            ("VARVE_ERROR_FULL", "p.html#row-full", "No room"),
+            ("Code.FULL", "p.html#row-full", "No room"),
             ("-b", "p.html#row-b", "A & B"), ("--broker", "p.html#row-b", "A & B"),
             ("-b", "p.html#row-b-", "Again")])
         self.assertEqual(page.count("<tr id="), 3)
         self.assertEqual([found[0].place, found[-1].place], ["P", "P: Flags"])
+        self.assertEqual(names.messages('case Errc::full:\n  return "at its limit";', found),
+                         [("at its limit", "p.html#row-full", "Errc::full", "No room")])
+
+    def test_a_synopsis_defines_the_flags_that_have_no_row(self) -> None:
+        page = ('<h3 id="t">varve trim</h3><p><code>varve trim DIR [--yes] [--to N]</code></p>'
+                "<p>Unlike <code>varve read --json</code></p><tr><td><code>--to N</code></td></tr>")
+        self.assertEqual([one[:3] for one in names.flags_in_synopses(page, "p.html", "P")],
+                         [("--yes", "p.html#t", "P: varve trim")])
 
 
 class LinkedFiles(unittest.TestCase):

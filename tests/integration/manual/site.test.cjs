@@ -28,7 +28,10 @@ beforeEach(async () => {
   page.setDefaultTimeout(60_000);
   page.on('pageerror', (error) => faults.push(error.stack));
   page.on('request', (request) => request.url().startsWith(BASE) || faults.push(`outside: ${request.url()}`));
-  page.on('requestfailed', (request) => faults.push(`${request.failure().errorText}: ${request.url()}`));
+  page.on('requestfailed', (request) => {
+    const { errorText } = request.failure();
+    if (errorText !== 'net::ERR_ABORTED') faults.push(`${errorText}: ${request.url()}`); // leaving a page aborts its requests
+  });
 });
 afterEach(async () => {
   await page.close();
@@ -38,13 +41,19 @@ afterEach(async () => {
 /** Returns the links to the results, once the search of the text has ended. */
 async function search(query, from = 'index.html') {
   await page.goto(BASE + from);
-  await page.getByRole('textbox', { name: 'Search' }).click();
+  const isPhone = page.viewportSize().width === SIZES.phone.width;
+  await (isPhone ? page.locator('.md-header__button[for=__search]') : page.getByRole('textbox', { name: 'Search' })).click();
   await page.locator('.md-search-result__meta', { hasText: 'Type to start searching' }).waitFor();
   await page.keyboard.insertText(query);
   await page.keyboard.press('End');
   await page.locator('.md-search-result__meta', { hasText: 'matching document' }).waitFor({ state: 'attached' });
   return page.locator('.md-search-result__link');
 }
+
+const targetIsShown = () => page.waitForFunction(() => {
+  const top = document.querySelector(':target')?.getBoundingClientRect().top;
+  return top > 0 && top < innerHeight;
+});
 
 for (const [query, expected] of [
   ['open_reader', 'reference/api/log.html?h=open_reader#Log.open_reader'],
@@ -76,6 +85,18 @@ for (const [query, expected] of [
   ['retention.ms', 'reference/stream-options.html#row-retention.ms'],
   ['Options::segment_bytes', '#Options.segment_bytes'],
   ['varve_records_appended_total', 'reference/metrics.html#row-records_appended_total'],
+  ['open-timeout', 'log/command.html#row-open-timeout'],
+  ['--open-timeout 5s', 'log/command.html#row-open-timeout'],
+  ['varve append jobs --open-timeout=5s', 'log/command.html#row-open-timeout'],
+  ['min.insync.replicas=2', '#row-min.insync.replicas'],
+  ['log_bytes_max', 'log/options.html#row-log_bytes_max'],
+  ['retention_age_ms=1000', 'log/options.html#row-retention.bytes'],
+  ['VARVE_ERROR_NO_SPACE', 'reference/errors.html#row-no_space'],
+  ['varve.Code.NO_SPACE', 'reference/errors.html#row-no_space'],
+  ['varve.Error: open for writing elsewhere: /var/lib/orders', 'reference/errors.html#row-locked'],
+  ['varve::Log::append()', 'reference/api/log.html#Log.append'],
+  ['full disk', 'log/backup.html#full-disk'],
+  ['the disk is full', 'log/backup.html#full-disk'],
   ['torn_tail', 'reference/logging.html#row-torn_tail'],
 ]) {
   test(`the first result for ${query} is its definition, and Enter opens it`, async () => {
@@ -84,10 +105,7 @@ for (const [query, expected] of [
     await page.screenshot({ path: `${shots}/name-${query.replace(/\W+/g, '-')}.png` });
     await page.keyboard.press('Enter');
     await page.waitForURL((url) => url.href.endsWith(expected));
-    await page.waitForFunction(() => {
-      const top = document.querySelector(':target')?.getBoundingClientRect().top;
-      return top > 0 && top < innerHeight;
-    });
+    await targetIsShown();
   });
 }
 
@@ -95,6 +113,48 @@ test('a definition on the open page closes the search', async () => {
   const first = (await search('--insecure', 'reference/configuration.html')).first();
   await first.click();
   await page.locator('#__search:not(:checked)').waitFor({ state: 'attached' });
+});
+
+test('on a phone, the page moves to a definition that it holds', async () => {
+  await page.setViewportSize(SIZES.phone);
+  const first = (await search('--tls-ca', 'reference/cli.html')).first();
+  await page.locator('body[data-md-scrolllock]').waitFor({ state: 'attached' });
+  await page.screenshot({ path: `${shots}/search-phone.png` });
+  await first.click();
+  await page.locator('body:not([data-md-scrolllock])').waitFor({ state: 'attached' });
+  await targetIsShown();
+  await page.screenshot({ path: `${shots}/definition-phone.png` });
+});
+
+// tests/cli compares these two pages with the command's help.
+test('every flag of the command has a definition', async () => {
+  const flags = new Set();
+  for (const file of ['log/command.html', 'reference/cli.html']) {
+    await page.goto(BASE + file);
+    const texts = await page.locator('article p > code:first-child, td:first-child code').allTextContents();
+    for (const text of texts.filter((code) => /^(varve |-)/.test(code))) text.match(/--[a-z][\w-]*/g)?.forEach((flag) => flags.add(flag));
+  }
+  assert.ok(flags.has('--yes') && flags.size > 100);
+  const lacking = await page.locator('[data-md-component=search-query]').evaluate((field, all) => all.filter((flag) => {
+    field.value = flag;
+    field.dispatchEvent(new Event('input'));
+    return document.querySelector('.names mark')?.textContent !== flag;
+  }), [...flags]);
+  assert.deepEqual(lacking, []);
+});
+
+test('on a phone, every page and every cell of its tables fits the screen', async () => {
+  await page.setViewportSize(SIZES.phone);
+  const wide = [];
+  for (const file of PAGES.filter((name) => !name.startsWith('source/') && read(name).includes('<table'))) {
+    await page.goto(BASE + file);
+    await page.locator('.md-typeset__table').first().waitFor({ state: 'attached' });
+    const cut = await page.locator('html, td').evaluateAll((parts) => parts
+      .filter((part) => part.getBoundingClientRect().left + part.scrollWidth > innerWidth + 1)
+      .map((part) => part.textContent.trim().slice(0, 40)));
+    if (cut.length > 0) wide.push(`${file}: ${cut[0]}`);
+  }
+  assert.deepEqual(wide, []);
 });
 
 for (const file of ['configuration', 'cli', 'errors', 'metrics']) {
@@ -112,7 +172,7 @@ for (const file of ['configuration', 'cli', 'errors', 'metrics']) {
         .filter((code) => new Set([...code.getClientRects()].map((box) => box.top)).size > 1)
         .map((code) => code.textContent));
       assert.deepEqual(broken, [], device);
-      if (file !== 'configuration' || device === 'phone') continue; // other tables may scroll
+      if (file !== 'configuration' || device === 'phone') continue; // others may scroll on a desktop
       const overflows = await page.locator('.md-typeset__scrollwrap, table').evaluateAll((tables) => tables
         .filter((table) => table.scrollWidth > table.clientWidth + 1).map((table) => table.innerText.slice(0, 80)));
       assert.deepEqual(overflows, []);
