@@ -40,7 +40,8 @@ struct VerifyReport {
 
 // Reads every byte of the log and checks it, without changing anything; beside a writer too.
 // Compressed records are checked as they are stored, so no codec is needed. Damage is reported, not
-// returned as an error; errors are for what could not be read at all (no log, I/O).
+// returned as an error; errors are for what could not be read at all: Errc::not_a_log,
+// Errc::unsupported_format, or the system's.
 VARVE_EXPORT Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress = {});
 VARVE_EXPORT Result<VerifyReport> verify(const std::filesystem::path& directory,
                                          const Progress& progress = {});

@@ -78,8 +78,9 @@ class VARVE_EXPORT Log {
   ~Log();  // closes; an error in that is lost, so call close() to see it
 
   // Makes everything durable and marks the log as closed properly, so that the next open is instant
-  // (unless a full disk has no room for the mark). Appends and reads after it answer Errc::closed.
-  // Calling it again only answers the same.
+  // (unless a full disk has no room for the mark). Appends and reads after it are refused.
+  // Calling it again only answers the same. Errors, after which records that were not yet durable
+  // may be lost: Errc::failed, Errc::no_space, or the system's.
   Result<void> close();
 
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.
@@ -88,13 +89,17 @@ class VARVE_EXPORT Log {
   // nothing was appended; Error::leader() is the leader if it is known. Errc::indeterminate:
   // leadership was lost during the append, and the record may or may not end up in the log.
   //
-  // Errors: Errc::batch_too_large, Errc::no_space, EMFILE and the like, also EIO from preparing the
-  // next segment: nothing was appended, and later appends may succeed. Errc::invalid_argument: no
-  // key, though Options::compaction needs one. Errc::failed: a write or sync failed; records
-  // acknowledged before are what they were, this one may or may not be there after reopening.
-  // Errc::closed, Errc::read_only. Errc::corrupt: a file that is not the log's has the name of its
-  // next segment. Errc::offset_out_of_range: there are no more offsets. May throw std::bad_alloc:
-  // then the record may or may not be in the log. Errc::conflict, Errc::full: see AppendOptions.
+  // The outcome is unknown after Errc::failed (a write or sync failed) and std::bad_alloc: the record
+  // may be there after reopening. Records that were acknowledged before are intact.
+  //
+  // Errors that append nothing:
+  // - Errc::conflict, Errc::full: see AppendOptions.
+  // - Errc::no_space, EMFILE and the like, or EIO from the next segment: a retry may succeed.
+  // - Errc::invalid_argument: no key, though Options::compaction needs one.
+  // - Errc::unsupported_format: the log needs an encryption key.
+  // - Errc::offset_out_of_range: there are no more offsets.
+  // - Errc::corrupt: a file that is not the log's has the name of its next segment.
+  // - Errc::batch_too_large, Errc::read_only, Errc::closed.
   Result<Offset> append(const AnyRecord& record, AppendOptions options = {}) {
     return append_record(record.view(), options);
   }
@@ -210,7 +215,8 @@ class VARVE_EXPORT Log {
   Result<Reader> open_reader(std::string_view name, const NamedReaderOptions& options = {});
   // Durably removes the position, also from a read-only log. Succeeds if there is none.
   Result<void> remove_reader(std::string_view name);
-  // The positions, sorted by name. Without replication they are the named pins. Errors: as pins().
+  // The positions, sorted by name. Without replication they are the named pins. Errors: as pins(),
+  // and Errc::read_only (a replica that is open for reading only).
   Result<std::vector<NamedPin>> readers() const;
 
   // Returns a copy of the record at exactly `offset`. Use a Reader for consecutive records. Errors:
@@ -251,7 +257,7 @@ class VARVE_EXPORT Log {
   }
 
   // The same by RecordView::append_time, which the application cannot set. It is a binary search,
-  // and fails for damage only if that hides the result.
+  // and fails for damage only if that hides the result. Errors: those of find().
   Result<Offset> find_append_time(Timestamp time) const;
   template <class Duration>
   Result<Offset> find_append_time(std::chrono::sys_time<Duration> time) const {
@@ -262,9 +268,10 @@ class VARVE_EXPORT Log {
   // The active segment is sealed for this once it holds about 1 MiB of removed records, or when the
   // disk is full. Their space may be freed later; see Options::reuse_segments. Pins do not hold it
   // back. Removes no records if `new_start` is not above start_offset().
-  // Errors: Errc::offset_out_of_range if it is above end_offset(),
-  // Errc::invalid_argument if it is above the checkpoint. With Options::reuse_segments off, an error
-  // may also say that the records are removed but not yet erased; call it again then.
+  // Errors: Errc::offset_out_of_range (above end_offset()), Errc::invalid_argument (above the
+  // checkpoint), Errc::failed, Errc::closed, Errc::read_only, or the system's. With
+  // Options::reuse_segments off, an error may also say that the records are removed but not yet
+  // erased; call it again then.
   //
   // In a replicated log this affects only this replica's copy. Records that replication still needs
   // are removed later in the background, also after a restart; varve::raft needs them for about ten
@@ -293,8 +300,9 @@ class VARVE_EXPORT Log {
   // below start_offset() or above a replica's high_watermark(), or truncate_suffix() went below it
   // meanwhile), Errc::invalid_argument (the log is compacted beyond `offset`, its replicator does
   // not support checkpoints, or `offset` is above the end while a pin, a named reader or
-  // `keep_from` needs a record), Errc::no_space, Errc::closed, Errc::read_only. After Errc::failed
-  // or an I/O error, reopen the log to see the outcome.
+  // `keep_from` needs a record), Errc::unsupported_format (the log needs an encryption key),
+  // Errc::no_space, Errc::closed, Errc::read_only. After Errc::failed or an I/O error, reopen the
+  // log to see the outcome.
   Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
                                     const CheckpointOptions& options = {});
   Result<CheckpointInfo> checkpoint(Offset offset, AnyBytes state,
@@ -303,7 +311,7 @@ class VARVE_EXPORT Log {
   // Opens the checkpoint, or returns nullopt if the log has none. Works on a read-only log too. A
   // later checkpoint may remove the records after this one before they are read; the Reader reports
   // that, and replay() handles it. Errors: Errc::corrupt (it is damaged or missing), Errc::closed,
-  // or the system's.
+  // Errc::unsupported_format (also if its key is missing), or the system's.
   Result<std::optional<CheckpointReader>> last_checkpoint() const;
 
   // Durably deletes the checkpoint, if there is one, and so lifts its limits. The state that it
@@ -347,7 +355,7 @@ class VARVE_EXPORT Log {
   // or is interrupted; segments that it has replaced by then stay replaced. A replica compacts only
   // its own files, and only the committed segments that its replicator has released.
   //
-  // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),
+  // Errors: Errc::no_space, Errc::failed, Errc::closed, Errc::read_only (but for a dry run),
   // Errc::invalid_argument (a replica that is read-only, or whose replicator does not support
   // compaction), EBUSY (the replica is being replaced by a copy), Errc::unsupported_format (it
   // needs a codec that is not among Options::codecs), or the system's own. Segments that are damaged
@@ -365,7 +373,7 @@ class VARVE_EXPORT Log {
 
   // Durably removes the named pin. Succeeds if there is none. Errors: Errc::failed, Errc::closed,
   // Errc::read_only (also with Options::reader_pins, if the writer has set this pin),
-  // Errc::locked (it is the position of an open named reader).
+  // Errc::locked (it is the position of an open named reader), Errc::corrupt, or the system's.
   Result<void> unpin(std::string_view name);
 
   // Return one named pin (nullopt if there is none), or all of them sorted by name. A read-only log
@@ -388,8 +396,8 @@ class VARVE_EXPORT Log {
   // Writes a copy of this log, with every record appended before the call, to `directory`, which
   // must be empty and is created if it is missing. The copy is a verified log. Makes those
   // records durable here first, and is then varve::snapshot(): nothing waits for it, and records
-  // that are deleted meanwhile may be left out. Works on a read-only log, too. Details and errors:
-  // snapshot.hpp.
+  // that are deleted meanwhile may be left out. Works on a read-only log, too. Errors:
+  // Errc::failed, Errc::closed, and those in snapshot.hpp.
   Result<SnapshotReport> snapshot(const std::filesystem::path& directory,
                                   const SnapshotOptions& options = {}) const;
   Result<SnapshotReport> snapshot(StorageBackend& to, const SnapshotOptions& options = {}) const;

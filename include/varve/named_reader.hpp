@@ -21,7 +21,8 @@
 // to the directory, and a writer that has set Options::reader_pins or Options::delete_consumed.
 // Log::open_reader in the writer turns on Options::reader_pins.
 //
-// Errors of Log::open_reader and Log::remove_reader: Errc::locked, and those of Log::pin.
+// Errors of Log::open_reader and Log::remove_reader: Errc::locked, Errc::corrupt (the stored
+// position is damaged), and those of Log::pin.
 #pragma once
 
 #include <chrono>

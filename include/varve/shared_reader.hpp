@@ -59,7 +59,8 @@ class VARVE_EXPORT SharedReader {
   // worker that got the error may do so. The next take() or done() commits the new position.
   //
   // Errors: Errc::offset_out_of_range (`offset` is above the log's end, or the suffix was truncated
-  // below the pool's next record), Errc::invalid_argument (the Reader has no name).
+  // below the pool's next record), Errc::invalid_argument (the Reader has no name), Errc::closed (in
+  // a forked child).
   Result<void> skip_to(Offset offset);
 
   // Makes running and later calls of take() return Errc::closed. done() keeps working.

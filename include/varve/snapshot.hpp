@@ -73,9 +73,10 @@ struct SnapshotReport {
 // Log::snapshot for a log that is open.
 //
 // Errors: Errc::corrupt (the log or its copy is damaged), EAGAIN (a writer replaced segments
-// whenever they were looked for), ENOTEMPTY, Errc::locked,
-// Errc::no_space or the system's own; `to` is then as empty as it was, but for its lock and what
-// could not be removed. A snapshot that was interrupted has no manifest, and is refused as a log.
+// whenever they were looked for), ENOTEMPTY, Errc::locked, Errc::invalid_argument (options),
+// Errc::unsupported_format, Errc::no_space or the system's own; `to` is then as empty as it was, but
+// for its lock and what could not be removed. A snapshot that was interrupted has no manifest, and is
+// refused as a log.
 VARVE_EXPORT Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                              const SnapshotOptions& options = {});
 
@@ -86,7 +87,8 @@ VARVE_EXPORT Result<SnapshotReport> snapshot(const std::filesystem::path& from,
 
 // Makes `to`, which must be empty, the log that `backup` holds. Shares nothing with it, and
 // verifies every byte of both: a backup that is damaged is refused (Errc::corrupt) before anything
-// is written, and a copy that does not verify is removed. Errors: as snapshot().
+// is written, and a copy that does not verify is removed. Errors: as snapshot(), and
+// Errc::not_a_log.
 VARVE_EXPORT Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
                                             const RestoreOptions& options = {});
 

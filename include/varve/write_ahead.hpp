@@ -33,7 +33,8 @@ struct ReplayOptions {
 //
 // Errors: Errc::offset_out_of_range (`from` is above the end, or records are gone and no checkpoint
 // includes them), Errc::corrupt (the checkpoint is damaged, or records are and `on_damage` does not
-// pass them), Errc::invalid_argument (a handler is empty), or those of `restore` and Reader::next().
+// pass them), Errc::invalid_argument (a handler is empty), that of `restore`, or those of
+// Log::last_checkpoint and Reader::next.
 VARVE_EXPORT Result<Offset> replay_now(const Log& log, const RestoreHandler& restore,
                                        const RecordHandler& apply,
                                        const ReplayOptions& options = {});

@@ -26,7 +26,7 @@ class Journal:
 
         `logger` is as for a Log.
 
-        Raises the errors of opening a Log; Code.INVALID_ARGUMENT also if the directory holds one.
+        Raises the errors of Log.__init__; Code.INVALID_ARGUMENT also if the directory holds a log.
         """
         settings = {"write_back_bytes": write_back_bytes, "write_back_age_ms": write_back_age_ms,
                     "flush_bytes_max": flush_bytes_max, "file_mode": file_mode,

@@ -210,7 +210,7 @@ class Log:
 
         Raises Code.OFFSET_OUT_OF_RANGE (the log does not hold it, also after compaction),
         Code.CORRUPT, Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.TIMED_OUT (its
-        append has waited for its sync for 3 s), Code.CLOSED or OSError.
+        append has waited for its sync for 3 s), Code.FAILED, Code.CLOSED or OSError.
         """
         return _native.read_one(self._log, offset)
 
@@ -275,8 +275,7 @@ class Log:
     def find_time(self, timestamp_ms: Time) -> int:
         """The offset of the first record with that timestamp or a later one, or else the end.
 
-        Raises Code.CORRUPT, Code.UNSUPPORTED_FORMAT, Code.OFFSET_OUT_OF_RANGE or OSError, as a read
-        does.
+        It reads the records near that place, so it raises the errors of Reader.poll.
         """
         return _native.find_time(self._log, timestamp_ms)
 

@@ -40,6 +40,9 @@ add_test(
 add_test(NAME "docs: the API reference has every public name, with its comment" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/reference_test.py")
 
+add_test(NAME "docs: each language lists the same errors for a call" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/errors_test.py")
+
 add_test(NAME "docs: the site keeps the order, links and lists of the pages" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/site_test.py")
 

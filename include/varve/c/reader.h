@@ -17,7 +17,7 @@ extern "C" {
  * consecutive records.
  * Errors: OFFSET_OUT_OF_RANGE (also if compaction has removed the record, or a replica has not
  * committed it), CORRUPT, UNSUPPORTED_FORMAT (a codec or key is missing), TIMED_OUT (its append has
- * waited for its sync for 3 s), CLOSED, an errno. */
+ * waited for its sync for 3 s), FAILED, CLOSED, an errno. */
 int varve_read_one(const varve_log* log, uint64_t offset, const varve_record_view** record);
 
 /* Frees a record from varve_read_one, which may be NULL. Never pass one that a reader or handler

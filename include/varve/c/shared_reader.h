@@ -47,7 +47,8 @@ int varve_shared_reader_done(varve_shared_reader* reader, uint64_t offset);
 
 /* Gives up the records below `offset` that were not taken yet, such as damaged or deleted ones. Every
  * thread that got the error may do so. The next take or done commits the new position.
- * Errors: OFFSET_OUT_OF_RANGE (`offset` is above the log's end, or the suffix was truncated). */
+ * Errors: OFFSET_OUT_OF_RANGE (`offset` is above the log's end, or the suffix was truncated),
+ * CLOSED (in a forked child). */
 int varve_shared_reader_skip_to(varve_shared_reader* reader, uint64_t offset);
 
 /* Makes running and later calls of varve_shared_reader_take return CLOSED. `reader` may be NULL. */

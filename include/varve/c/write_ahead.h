@@ -20,7 +20,8 @@ typedef int (*varve_damage_handler)(void* context, uint64_t begin, uint64_t end)
  * if it has not applied it. Sets *reached to the offset that the state has reached, also after such
  * an error. `on_damage` and `reached` may be NULL; without `on_damage`, damage ends the replay.
  * Errors: OFFSET_OUT_OF_RANGE (`from` is above the end, or records are gone and no checkpoint
- * includes them), CORRUPT, CLOSED, or that of `restore`, of `apply` or of a read.
+ * includes them), that of `restore` or of `apply`, or those of varve_checkpoint_open and
+ * varve_reader_next.
  *
  * With `from` 0 and no checkpoint, it begins at the setting first_offset, as long as the log has never
  * deleted a record. */
