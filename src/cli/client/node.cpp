@@ -223,7 +223,7 @@ Result<void> remove_node(const cluster::Admin& admin, const NodeRequest& request
           id, target.address, target.state, target.alive ? "up" : "down",
           counted(target.replicas, "replica")));
   for (const std::string& folder : target.kept_copies)
-    announce(request.dry_run, "stop reporting its kept copy " + folder);
+    announce(request.dry_run, "stop reporting its quarantined replica " + folder);
   if (request.dry_run) {
     if (target.alive && target.state != "decommissioned")
       return broker_error(fmt::format("node {} is up; decommission it or stop it first", id));

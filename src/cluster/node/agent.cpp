@@ -234,8 +234,8 @@ void Agent::on_waiting(const std::string& obstacle) {
   const std::string reason =
       damage == nullptr ? obstacle
                         : obstacle + "; this node's own metadata is damaged: " + damage->reason +
-                              "; if all nodes were restored from snapshots, restore them again and "
-                              "start them with a new broker.restore_name";
+                              "; if all nodes were restored from disk snapshots, restore them "
+                              "again and start them with a new broker.restore_name";
   views_.set_waiting(reason);
   if (Clock::now() - logged_at_ < (reason == logged_reason_ ? 12 * quiet : quiet)) return;
   logged_at_ = Clock::now();

@@ -118,9 +118,9 @@ Result<void> cut_coordinator(const Log& coordinator, LogCuts& logs) {
   }
   VARVE_TRY(reader.status());
   if (!end || last - first_undone > cut_span_max) {
-    search.coordinator().problem = search.is_recorded()
-                                       ? "the snapshots are too far apart to align transactions"
-                                       : "the snapshots predate the marks that align transactions";
+    search.coordinator().problem =
+        search.is_recorded() ? "the disk snapshots are too far apart to align transactions"
+                             : "the disk snapshots predate the marks that align transactions";
     return {};
   }
   MarkReplay chosen(logs);

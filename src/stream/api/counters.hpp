@@ -43,7 +43,7 @@
   X(balancing_moves, "_total", "Moves begun by automatic rebalancing.")       \
   X(healing_paused, "", "1 if too many nodes are down for healing.")          \
   X(healing_blocked_partitions, "", "Partitions that cannot be healed.")      \
-  X(backups, "", "Backups that hold records or tables on this node.")         \
+  X(backups, "", "Backups that hold records or internal logs on this node.")  \
   X(topics, "", "Topics.")                                                    \
   X(partitions, "", "Partitions.")                                            \
   X(partitions_offline, "", "Partitions that fail their requests.")           \

@@ -51,8 +51,8 @@ struct Restore {
     } else if (has_producers && !context.stamp.is_known()) {
       context.log(LogLevel::warn, "restore_unknown",
                   {{"advice",
-                    "the directory had no stamp; if it is from a backup, start again with a new "
-                    "broker.restore_name"}});
+                    "varve cannot tell whether the directory is a copy; if it is, start again with "
+                    "a new broker.restore_name"}});
     }
     return found;
   }

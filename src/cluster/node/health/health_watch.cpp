@@ -188,7 +188,7 @@ NodeCondition HealthWatch::assess_service() {
     return {};
   return {Health::no_majority,
           "no partition has a leader; see `varve partition recover`. If all nodes were restored "
-          "from snapshots, restore them again and start them with a new broker.restore_name"};
+          "from disk snapshots, restore them again and start them with a new broker.restore_name"};
 }
 
 // A group that stays without a leader has nothing to copy from. It is waited for only while its

@@ -34,8 +34,9 @@ bool DamageList::note(const GroupId& group, const Error& error) {
        {"remedy", diverged ? "its folder is kept; see 'varve node list'"
                            : "it is rebuilt once the other replicas have a leader; if "
                              "they cannot elect one, see 'varve partition recover' "
-                             "and 'varve node recover'. If all nodes were restored from snapshots, "
-                             "restore them again and start them with a new broker.restore_name"}});
+                             "and 'varve node recover'. If all nodes were restored from disk "
+                             "snapshots, restore them again and start them with a new "
+                             "broker.restore_name"}});
   on_damage_(group);
   return true;
 }

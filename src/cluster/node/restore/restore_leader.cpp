@@ -80,7 +80,7 @@ class RestoreLeader : public std::enable_shared_from_this<RestoreLeader> {
       const auto log = logs_.find(group);
       const std::string reason =
           log != logs_.end() ? log->second.problem
-                             : "no snapshot has a usable copy; see 'varve partition recover'";
+                             : "no disk snapshot has a usable copy; see 'varve partition recover'";
       if (group == metadata_group || reason.empty()) return;
       core_.broker.log(
           LogLevel::error, "restore_incomplete",

@@ -215,8 +215,8 @@ void StartGate::judge_restore(const Replies& replies) {
     const auto found = replies.find(address);
     if (found == replies.end() || !found->second.status.ok()) {
       return wait(fmt::format(
-          "restoring: waiting for {}; start it on its snapshot, or on an empty directory if it has "
-          "none",
+          "restoring: waiting for {}; start it on its disk snapshot, or on an empty directory if "
+          "it has none",
           address));
     }
     const StartState& other = found->second.value;
