@@ -33,6 +33,9 @@ constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
 constexpr std::size_t reader_slot_bytes = 4096;
 constexpr std::uint32_t commit_revision = 1;
+// The positions in REPLICA are a copy of PINS of the same version.
+constexpr std::uint32_t positions_version = 1;
+static_assert(positions_version == format_version, "a change of PINS must keep reading them");
 // Replaces the first byte of the magic, so that the copy is no longer valid.
 constexpr std::array retired_mark{std::byte{'v'}};
 
@@ -134,6 +137,7 @@ struct PositionSlots {
   std::uint64_t begin = 0;
   std::uint64_t stride = 0;
   PinCopy latest{};
+  std::optional<Error> unknown{};  // a copy is of a later version
 
   std::uint64_t of(std::uint64_t generation) const { return begin + generation % 2 * stride; }
 };
@@ -146,6 +150,7 @@ Result<PositionSlots> read_position_slots(const StorageFile& replica, LogId log)
   for (std::uint64_t i = 0; i < 2 && slots.of(i) < size; ++i) {
     VARVE_TRY_ASSIGN(const std::size_t length, replica.read_at({slots.of(i)}, slot));
     auto copy = decode_pin_copy(Bytes(slot).first(length), log, replica_name);
+    if (!copy.has_value() && copy.error() == Errc::unsupported_format) slots.unknown = copy.error();
     if (copy.has_value() && *copy && (*copy)->generation > slots.latest.generation)
       slots.latest = std::move(**copy);
   }
@@ -439,9 +444,16 @@ Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, 
   return sync_pin_names(storage);  // always: the file's creator may have crashed before this step
 }
 
+namespace {
+
 Result<void> write_position_copy(StorageBackend& storage, LogId log, const PinList& positions) {
   VARVE_TRY_ASSIGN(const auto file, storage.open(replica_name, OpenMode::write));
-  VARVE_TRY_ASSIGN(const PositionSlots slots, read_position_slots(*file, log));
+  VARVE_TRY_ASSIGN(PositionSlots slots, read_position_slots(*file, log));
+  // After a downgrade such a copy would go out of date.
+  if (slots.unknown) {
+    VARVE_TRY(file->resize(slots.begin));
+    slots.latest = {};
+  }
   if (slots.latest.pins == positions) return {};
   const std::uint64_t generation = slots.latest.generation + 1;
   const std::vector<std::byte> copy = encode_pins(positions, log, generation);
@@ -451,9 +463,20 @@ Result<void> write_position_copy(StorageBackend& storage, LogId log, const PinLi
   return file->write_at({slots.of(generation)}, copy);
 }
 
+}  // namespace
+
+Result<void> PositionCopies::write(StorageBackend& storage, LogId log, PinList positions) {
+  if (stored_ == positions) return {};
+  stored_.reset();  // a failed write may have changed the file
+  VARVE_TRY(write_position_copy(storage, log, positions));
+  stored_ = std::move(positions);
+  return {};
+}
+
 Result<PinList> read_position_copy(StorageBackend& storage, LogId log) {
   VARVE_TRY_ASSIGN(const auto file, storage.open(replica_name, OpenMode::read));
   VARVE_TRY_ASSIGN(PositionSlots slots, read_position_slots(*file, log));
+  if (slots.unknown) return *slots.unknown;
   return std::move(slots.latest.pins);
 }
 

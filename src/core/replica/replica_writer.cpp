@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "maintenance/position_copies.hpp"
 #include "replica/replica_image.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -434,10 +433,10 @@ OffsetRange ReplicaWriter::expired() const noexcept {
 }
 
 // After an error a backup gets older positions, which is safe, and the next save() tries again.
-void ReplicaWriter::copy_positions() const {
+void ReplicaWriter::copy_positions() {
   if (!positions_->is_reported()) return;
   (void)guarded(
-      [&] { (void)write_position_copy(*core_->storage, core_->log, positions_->list()); });
+      [&] { (void)position_copies_.write(*core_->storage, core_->log, positions_->list()); });
 }
 
 Result<void> ReplicaWriter::save(Bytes state) {

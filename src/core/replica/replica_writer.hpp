@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "compaction/cleaner.hpp"
+#include "maintenance/position_copies.hpp"
 #include "replica/image_receiver.hpp"
 #include "replica/replica_positions.hpp"
 #include "replica/replica_reader.hpp"
@@ -78,7 +79,7 @@ class ReplicaWriter final : public ReplicaLog {
   const std::shared_ptr<KnownPositions>& positions() const noexcept { return positions_; }
 
   // Writes the positions for backups; see position_copies.hpp. Not at the same time as save().
-  void copy_positions() const;
+  void copy_positions();
 
   // See Log::truncate_prefix. Any thread.
   Result<void> truncate_prefix(Offset new_start);
@@ -117,6 +118,7 @@ class ReplicaWriter final : public ReplicaLog {
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
   const std::shared_ptr<KnownPositions> positions_ = new_shared<KnownPositions>();
+  PositionCopies position_copies_{};
   std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
   bool lacks_room_ = false;                    // since the last append
   std::optional<Epoch> verified_epoch_{};      // of the records that the keys were last tried on
