@@ -343,8 +343,9 @@ class VARVE_EXPORT Log {
   Result<Offset> roll();
 
   // Replace Options::retention and Options::compaction until the log is closed. A compaction pass
-  // that is running finishes with the old settings. Errors: Errc::invalid_argument (as for open),
-  // Errc::closed, Errc::read_only, or the system's if no thread starts.
+  // that is running finishes with the old settings. A change is stored with one sync; see
+  // Options::keep_settings. Errors: Errc::invalid_argument (as for open), Errc::closed,
+  // Errc::read_only, Errc::failed, or the system's if no thread starts or the change is not stored.
   Result<void> set_retention(const Retention& retention);
   Result<void> set_compaction(std::optional<Compaction> compaction);
 

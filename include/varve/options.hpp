@@ -336,6 +336,11 @@ struct Options {
   // the files are a copy, whatever tool has made it. With `next`, a new log begins at epoch 1 and
   // nothing is skipped, so (epoch, offset) can repeat. A replicator chooses the epochs of its log.
   CopyEpoch epoch = CopyEpoch::unique;
+
+  // A writer stores its retention, compaction, bounds and sizes in the log, for the `varve` command
+  // to obey. No program takes its options from there. True leaves the stored ones as they are: for a
+  // tool that writes to the log of another program, or to one that `varve configure` has set up.
+  bool keep_settings = false;
 };
 
 struct AppendOptions {

@@ -1,6 +1,7 @@
 // Salvage: go on with what is left of a damaged log.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <string>
@@ -39,9 +40,12 @@ struct SalvageReport {
 // log continues without it. So it does without values and pins that are damaged or missing. A named
 // reader whose file is damaged restarts at the log's start, if its name is still readable.
 //
-// Needs the storage's lock (Errc::locked). Never deletes a copy: that is for people to do.
-VARVE_EXPORT Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress = {});
+// Needs the storage's lock (Errc::locked). It waits for that as Options::open_timeout says. Never
+// deletes a copy: that is for people to do.
+VARVE_EXPORT Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress = {},
+                                           std::chrono::milliseconds open_timeout = {});
 VARVE_EXPORT Result<SalvageReport> salvage(const std::filesystem::path& directory,
-                                           const Progress& progress = {});
+                                           const Progress& progress = {},
+                                           std::chrono::milliseconds open_timeout = {});
 
 }  // namespace varve::inline v0

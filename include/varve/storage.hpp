@@ -212,9 +212,13 @@ class WriterTurn {
   virtual ~WriterTurn() = default;
 
   // Returns whether no earlier writer is still waiting. It does not block. A waiter calls it at
-  // least every 20 ms. One that stops doing so must not hold up the others for long. Errors:
+  // least every 150 ms. One that stops doing so must not hold up the others for long. Errors:
   // ESTALE if the storage is no longer at the place where it was at the first call.
   virtual Result<bool> has_come() = 0;
+
+  // About how many earlier writers were waiting when has_come() last returned false. A waiter that
+  // is far back asks less often.
+  virtual std::uint64_t writers_ahead() const noexcept { return 1; }
 };
 
 namespace detail {

@@ -11,7 +11,7 @@
 #include "deadline.hpp"
 #include "events.hpp"
 #include "module.hpp"
-#include "varve/detail/state/waiting_open.hpp"
+#include "varve/detail/base/waiting_open.hpp"
 #include "varve/journal.hpp"
 
 namespace varve::inline v0::python {

@@ -52,6 +52,7 @@ class Log:
         segment_age_ms: Milliseconds | None = None,
         batch_bytes_max: int | None = None,
         keep_batch_ends: bool | None = None,
+        keep_settings: bool | None = None,
         index_interval_bytes: int | None = None,
         page_cache_bytes: int | None = None,
         reserve_bytes: int | None = None,

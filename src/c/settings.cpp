@@ -140,6 +140,7 @@ constexpr Setting<Options> log_settings[] = {
     {"first_offset", [](Value v, Options& o) { return v.to(o.first_offset.value); }},
     {"index_interval_bytes", [](Value v, Options& o) { return v.to(o.index_interval_bytes); }},
     {"keep_batch_ends", [](Value v, Options& o) { return v.to(o.keep_batch_ends); }},
+    {"keep_settings", [](Value v, Options& o) { return v.to(o.keep_settings); }},
     {"key_file", [](Value v, Options& o) { return v.to(o.cipher); }},
     {"log_bytes_max", [](Value v, Options& o) { return v.to(o.log_bytes_max); }},
     {"open_timeout_ms", [](Value v, Options& o) { return v.to(o.open_timeout); }},

@@ -76,7 +76,10 @@ inline void reseal_manifest(Buffer& file) {
   const std::size_t epochs = count(60, 4);
   const std::size_t segments = count(64, 6);
   const std::size_t dropped = count(68, 4);
-  file.resize(fixed + check + 16 * epochs + 64 * segments + 16 * dropped);
+  const auto flags = is_current ? detail::load_le<std::uint32_t>(file.data() + 56) : 0;
+  file.resize(fixed + check + 16 * epochs + 64 * segments + 16 * dropped +
+              ((flags & detail::flag_settings) != 0 ? detail::settings_part_bytes : 0) +
+              ((flags & detail::flag_expiry_pass) != 0 ? 8 : 0));
   detail::store_le(file.data(), detail::manifest_magic);
   detail::store_le(file.data() + 8, version);
   detail::store_le(file.data() + 12, static_cast<std::uint32_t>(file.size()));

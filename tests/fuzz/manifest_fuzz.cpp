@@ -28,13 +28,13 @@ bool same(const Manifest& a, const Manifest& b) {
   const auto fixed = [](const Manifest& m) {
     return std::tuple(m.log.low, m.log.high, m.generation, m.start_offset, m.next_segment_id,
                       m.clean, m.salvaging, m.next_offset, m.next_sequence, m.next_position,
-                      m.append_time_ms);
+                      m.append_time_ms, m.tail_free_epoch, m.expiry_pass_ms);
   };
   const auto all = [](const auto& x, const auto& y, const auto& key) {
     return std::equal(x.begin(), x.end(), y.begin(), y.end(),
                       [&](const auto& one, const auto& other) { return key(one) == key(other); });
   };
-  return fixed(a) == fixed(b) && a.segments == b.segments &&
+  return fixed(a) == fixed(b) && a.segments == b.segments && a.settings == b.settings &&
          all(a.epochs, b.epochs,
              [](const EpochStart& e) { return std::tuple(e.epoch, e.offset); }) &&
          all(a.dropped, b.dropped,
@@ -113,6 +113,12 @@ std::map<std::string, Buffer> fuzz::seeds() {
       put_bytes(seed, image.manifest);
     }
   }
+  Manifest with_settings;
+  with_settings.settings.retention_bytes = 1u << 20;
+  with_settings.settings.compaction.emplace().min_dirty_ratio = 0.5;
+  Buffer& seed = seeds["seed-settings-resealed"];
+  put_number(seed, std::uint8_t{1});
+  put_bytes(seed, encode_manifest(with_settings));
   return seeds;
 }
 

@@ -18,9 +18,16 @@ std::shared_ptr<StorageBackend> folder(const std::string& name, bool create = fa
   return open_file_storage(tests_dir / "golden" / name, create).value();
 }
 
+// Only v7/settings has any.
+Options without_settings() {
+  Options options = small_options();
+  options.keep_settings = true;
+  return options;
+}
+
 Files make_log(bool closes) {
   const auto storage = make_memory_storage();
-  Log log = open_log(storage, small_options());
+  Log log = open_log(storage, without_settings());
   append_known(log, 12, Ack::disk);
   REQUIRE(log.pin("applied", {8}));
   REQUIRE(log.checkpoint({8}, bytes("state"), {.keep_from = Offset{5}}));
@@ -33,7 +40,7 @@ Files make_log(bool closes) {
 // On a full disk, the trimmed records become a hole.
 Files make_log_with_hole() {
   const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 4u << 20);
-  Options options = small_options();
+  Options options = without_settings();
   options.segment_bytes = 64u << 10;
   Log log = open_log(disk, options);
   for (int i = 0; i < 50; ++i) REQUIRE(append_text(log, std::string(1000, 'h'), {}));
@@ -71,6 +78,37 @@ detail::Manifest manifest_with_clock() {
       1'750'000'000'000,
       2990,
       {{2000, 2990, 6000, 1'749'000'000'000}, {2990, 3000, 86'400'000, 1'750'000'060'000}}};
+  return manifest;
+}
+
+detail::Manifest manifest_with_settings() {
+  using std::chrono::milliseconds;
+  detail::Manifest manifest = manifest_with_clock();
+  manifest.replicated = false;
+  manifest.journal = {};
+  manifest.tail_free_epoch = 1;
+  manifest.expiry_pass_ms = 1'750'000'120'000;
+  manifest.settings = {
+      .segment_bytes = 1u << 20,
+      .index_interval_bytes = 2048,
+      .batch_bytes_max = 5000,
+      .reserve_bytes = 16384,
+      .segment_age = milliseconds(60'000),
+      .log_bytes_max = 9'000'000'000,
+      .checkpoint_reserve_bytes = 70'000,
+      .retention_bytes = 8'000'000'000,
+      .retention_age = milliseconds(604'800'000),
+      .retention_by_timestamp = true,
+      .drop_oldest = true,
+      .reuse_segments = false,
+      .compaction = detail::StoredCompaction{.min_dirty_ratio = 0.25,
+                                             .min_lag = milliseconds(1000),
+                                             .max_lag = milliseconds(2000),
+                                             .delete_retention = milliseconds(3000),
+                                             .key_map_bytes = 4000,
+                                             .bytes_per_second = 6000,
+                                             .remove_keyless = true,
+                                             .has_callbacks = true}};
   return manifest;
 }
 
@@ -146,12 +184,32 @@ TEST_CASE("golden: version 7 is written byte for byte", "[golden]") {
         manifest_with_clock().clock);
 }
 
+TEST_CASE("golden: the settings are written byte for byte, and read", "[golden]") {
+  CHECK((make_full(manifest_with_settings()) == copy_files(*folder("v7/settings"))));
+  const detail::Manifest read = detail::load_manifest(*folder("v7/settings")).value().value();
+  CHECK(read.settings == manifest_with_settings().settings);
+  CHECK(encode_manifest(read) == encode_manifest(manifest_with_settings()));
+}
+
+TEST_CASE("golden: settings of a later version, or invalid ones, are refused", "[golden]") {
+  const auto error_with = [](std::size_t position, std::uint8_t value) {
+    std::vector<std::byte> file = encode_manifest(manifest_with_settings());
+    file.at(file.size() - 16 - detail::settings_part_bytes + position) = std::byte{value};
+    return detail::decode_manifest(detail::padded_manifest(file, 9, file.size())).error();
+  };
+  CHECK(error_with(0, 2) == Errc::unsupported_format);
+  CHECK(error_with(7, 1) == Errc::corrupt);      // an unknown flag
+  CHECK(error_with(63, 0x80) == Errc::corrupt);  // a negative age
+  CHECK(error_with(71, 0x7F) == Errc::corrupt);  // a ratio above 1
+}
+
 TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
   write_files(*folder("v7/closed", true), make_log(/*closes=*/true));
   write_files(*folder("v7/killed", true), make_log(/*closes=*/false));
   write_files(*folder("v7/hole", true), make_log_with_hole());
   write_files(*folder("v7/full", true), make_full());
   write_files(*folder("v7/clock", true), make_full(manifest_with_clock()));
+  write_files(*folder("v7/settings", true), make_full(manifest_with_settings()));
   CHECK(copy_files(*folder("v7/full")).size() == 2);
 }
 

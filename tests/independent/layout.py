@@ -26,6 +26,7 @@ COMPACTED_SPAN_MAX = 1 << 31
 COMPACTED_ID = 1 << 63
 CLEAN_FLAG, SALVAGING_FLAG, REPLICATED_FLAG, TRUNCATING_FLAG = 1, 2, 4, 8
 ENCRYPTED_FLAG, CHECKPOINT_FLAG, COPY_FLAG, VALUES_FLAG, PINS_FLAG, CLOCK_FLAG = 16, 32, 64, 128, 256, 512
+SETTINGS_FLAG, EXPIRY_PASS_FLAG = 1024, 2048
 REPLICA_SIZE, REPLICA_COPIES, REPLICA_COPY_SIZE = 36864, (4096, 20480), 16384
 LAG_SAYS_NOTHING = 0xFFFFFFFF
 RUNNING_CHECK_FACTOR = 0x9E3779B97F4A7C15
@@ -120,6 +121,7 @@ class Manifest:
     replaced: dict[int, Replaced]  # by id of the compacted segment
     checkpoint: Checkpoint | None = None
     has_values: bool = False
+    settings: dict[str, object] | None = None
 
     def epoch_at(self, offset: int) -> int | None:
         return next((e.epoch for e in reversed(self.epochs) if e.first_offset <= offset), None)
@@ -175,13 +177,13 @@ def read_manifest(data: bytes) -> Manifest:
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
     known_flags = CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG | ENCRYPTED_FLAG | COPY_FLAG | VALUES_FLAG
-    known_flags |= CHECKPOINT_FLAG | PINS_FLAG | CLOCK_FLAG if version == 7 else 0
+    known_flags |= CHECKPOINT_FLAG | PINS_FLAG | CLOCK_FLAG | SETTINGS_FLAG | EXPIRY_PASS_FLAG if version == 7 else 0
     require(not flags & 0xFFFF & ~known_flags, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
     checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version in (3, 7)))
     if version == 7:
-        [(lease, _renewals, _zero, _stamp)], end = unpack_table("<QIIQ", data, end, 1)
+        [(lease, _renewals, _tail_free, _stamp)], end = unpack_table("<QIIQ", data, end, 1)
         require(lease == 0, "it needs a journal", Unknown)
         checkpoints = checkpoints if flags & CHECKPOINT_FLAG else []
     epoch_table, end = unpack_table("<IIQ", data, end, epochs)
@@ -193,6 +195,8 @@ def read_manifest(data: bytes) -> Manifest:
         require(boot != 0 and steps <= 16, "its clock is wrong")
         step_table, end = unpack_table("<QQqq", data, end, steps)
         require(all(step[2] > 0 for step in step_table), "a step of its clock is not forward")
+    settings, end = read_settings(data, end) if flags & SETTINGS_FLAG else (None, end)
+    _expiry_pass, end = unpack_table("<q", data, end, int(bool(flags & EXPIRY_PASS_FLAG)))
     is_padded = version == 7 and end + 8 <= size and not data[end:-8].strip(b"\0")
     require(size == len(data) and (size == end + 8 or is_padded), "it does not have the size that it gives")
     manifest = Manifest(log_id, bool(flags & CLEAN_FLAG), bool(flags & REPLICATED_FLAG), bool(flags & TRUNCATING_FLAG), start,
@@ -200,6 +204,7 @@ def read_manifest(data: bytes) -> Manifest:
                         [Epoch(*e) for e in epoch_table], [Entry(*s) for s in segment_table],
                         {r[0]: Replaced(*r) for r in replaced_table})
     manifest.has_values = bool(flags & VALUES_FLAG)
+    manifest.settings = settings
     if checkpoints:
         manifest.checkpoint = checkpoint = Checkpoint(*checkpoints[0])
         require(max(start, checkpoint.trim_offset) <= checkpoint.offset, "it starts after its checkpoint")
@@ -217,6 +222,27 @@ def read_manifest(data: bytes) -> Manifest:
                  for a, b in zip(manifest.epochs, manifest.epochs[1:]))
     require(ascend and all(epoch.zero == 0 for epoch in manifest.epochs), "its epochs are wrong")
     return manifest
+
+
+def read_settings(data: bytes, at: int) -> tuple[dict[str, object], int]:
+    """The settings of a manifest by their names in `varve info --json`, and where they end."""
+    [(version, flags, *numbers)], end = unpack_table("<IIIIIIqQQQqdqqqQQ", data, at, 1)
+    require(version == 1, "its settings are of another format", Unknown)
+    require(flags < 2048 and min(numbers) >= 0 and numbers[9] <= 1, "its settings are wrong")
+    names = """segment_bytes index_interval_bytes batch_bytes_max reserve_bytes segment_age_ms
+        log_bytes_max checkpoint_reserve_bytes retention_bytes retention_age_ms
+        compaction_min_dirty_ratio compaction_min_lag_ms compaction_max_lag_ms
+        compaction_delete_retention_ms compaction_key_map_bytes compaction_bytes_per_second"""
+    bits = """retention_by_timestamp delete_consumed drop_oldest has_own_clock has_reuse
+        reuse_segments compaction compaction_join_segments compaction_remove_keyless
+        compaction_expire_when_idle has_callbacks"""
+    settings: dict[str, object] = dict(zip(names.split(), numbers))
+    settings |= {name: bool(flags >> bit & 1) for bit, name in enumerate(bits.split())}
+    if not settings.pop("has_reuse"):
+        settings["reuse_segments"] = None
+    if not settings["compaction"]:
+        settings |= {name: None for name in settings if name.startswith("compaction_")}
+    return settings, end
 
 
 def read_values(data: bytes, log_id: bytes, decrypt: Callable[[bytes, bytes], bytes]) -> dict[bytes, bytes]:
@@ -266,6 +292,24 @@ def read_high_watermark(data: bytes) -> int:
     require(any(is_replica_copy(data[at : at + REPLICA_COPY_SIZE]) for at in REPLICA_COPIES), "neither copy is valid")
     matches = not any(data[8:24]) or xxh3(data[:16]) == int.from_bytes(data[16:24], "little")
     return int.from_bytes(data[:8], "little") if matches else 0
+
+
+def read_positions(data: bytes) -> dict[bytes, int]:
+    """The positions of the named readers at the end of a REPLICA in the narrow layout."""
+    copies: list[tuple[int, dict[bytes, int]]] = [(0, {})]
+    for at in range(REPLICA_SIZE, len(data) - 48, REPLICA_COPY_SIZE):
+        magic, version, size, _log, generation, count = struct.unpack_from("<8sII16sQI", data, at)
+        copy = data[at : at + min(size, REPLICA_COPY_SIZE)]
+        if magic != b"VARVEPIN" or xxh3(copy[:-8]) != int.from_bytes(copy[-8:], "little"):
+            continue
+        require(version == 1, "its positions are of another format", Unknown)
+        positions, entries = {}, copy[48:-8]
+        for _ in range(count):
+            offset, _moved, _expiry, length = struct.unpack_from("<QqqB", entries)
+            positions[entries[25 : 25 + length]] = offset
+            entries = entries[25 + length :]
+        copies.append((generation, positions))
+    return max(copies, key=lambda copy: copy[0])[1]
 
 
 def is_replica_copy(copy: bytes) -> bool:

@@ -22,6 +22,8 @@ inline std::vector<std::byte> encode_old_manifest(detail::Manifest manifest) {
   if (manifest.journal.lease != 0) version = manifest_journal_version;
   manifest.has_pins = false;
   manifest.clock = {};
+  manifest.settings = {};
+  manifest.expiry_pass_ms = no_time;
   std::vector<std::byte> file = encode_manifest(manifest);
   file.erase(file.begin() + static_cast<std::ptrdiff_t>(manifest_head_bytes(version)),
              file.begin() + static_cast<std::ptrdiff_t>(manifest_path_at));

@@ -24,7 +24,9 @@ Result<void> pack_manifest(StorageBackend& part) {
   if (!manifest || manifest->checkpoint || manifest->replicated || manifest->journal.lease != 0)
     return Error(Errc::invalid_argument, part.describe() + " is no snapshot of a range of offsets");
   manifest->has_pins = false;
-  manifest->clock = {};  // version 1 has no place for it
+  manifest->clock = {};  // version 1 has no place for these
+  manifest->expiry_pass_ms = no_time;
+  manifest->settings = {};
   std::vector<std::byte> file = encode_manifest(*manifest);
   file.erase(file.begin() + manifest_fixed_bytes, file.begin() + manifest_path_at);
   store_le(file.data() + 8, format_version);

@@ -8,6 +8,7 @@
 #include "admin/salvage_readers.hpp"
 #include "maintenance/reader_pins.hpp"
 #include "maintenance/value_file.hpp"
+#include "storage/open_wait.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -38,7 +39,7 @@ class Salvager {
     options_.settle = true;
   }
 
-  Result<SalvageReport> run() {
+  Result<SalvageReport> run(std::chrono::milliseconds open_timeout) {
     VARVE_TRY(check_place(storage_, {.create = false}));  // a lock is a file, too
     // Its logs could no longer tell that it has lost records.
     if (storage_.stat(journal_name))
@@ -46,7 +47,7 @@ class Salvager {
           Errc::invalid_argument,
           storage_.describe() +
               " is a journal; salvage the logs that do not open without it, and then delete it");
-    VARVE_TRY_ASSIGN(const auto lock, lock_log(storage_));
+    VARVE_TRY_ASSIGN(const auto lock, OpenWait({.open_timeout = open_timeout}).lock(storage_));
     auto done = salvage_locked();
     if (!done) {  // there may have been no room for more: at least it takes none itself
       for (const std::string& name : made_) (void)storage_.remove(name);
@@ -553,15 +554,17 @@ class Salvager {
 }  // namespace
 }  // namespace detail
 
-Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress) {
-  auto report = detail::Salvager(storage, progress).run();
+Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress,
+                              std::chrono::milliseconds open_timeout) {
+  auto report = detail::Salvager(storage, progress).run(open_timeout);
   if (!report) return detail::in_log(storage, report.error());
   return report;
 }
 
-Result<SalvageReport> salvage(const std::filesystem::path& directory, const Progress& progress) {
+Result<SalvageReport> salvage(const std::filesystem::path& directory, const Progress& progress,
+                              std::chrono::milliseconds open_timeout) {
   VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, false));
-  return salvage(*storage, progress);
+  return salvage(*storage, progress, open_timeout);
 }
 
 }  // namespace varve::inline v0

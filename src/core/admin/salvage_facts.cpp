@@ -178,6 +178,9 @@ void apply_rebuilt_facts(const RebuiltFacts& facts, Manifest& manifest,
   }
   say({}, "segments before offset " + start + " or from offset " + end +
               " on may be lost unnoticed; new records get the offsets from " + end + " on");
+  say({},
+      "any stored settings are lost, so the command applies no retention, compaction or bound "
+      "until a program opens the log or `varve configure` sets them");
   if (facts.is_compacted) {
     manifest.compared_offset = manifest.next_offset;
     say({}, "compaction may have reached offset " + end +

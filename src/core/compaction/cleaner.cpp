@@ -420,6 +420,7 @@ Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progr
       if (last.end_offset > last.base_offset) included.push_back(last);
     }
     included.resize(not_held(checkpoint_holds(core.checkpoint.get()), included).size());
+    included.resize(below_limit(core.policies.compaction_or_defaults(), included).size());
     const auto pins = read_all_pins(*core.storage, core.log);
     const auto lowest =
         pins ? lowest_unexpired(*pins, HoldKind::reader, core.clock.read()) : Hold();

@@ -8,7 +8,7 @@ target_sources(
   log_open.cpp
   log_pins.cpp
   log_readers.cpp
+  log_settings.cpp
   log_store.cpp
   log_values.cpp
-  open_wait.cpp
   write_ahead.cpp)

@@ -22,6 +22,7 @@
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/base/waiting_open.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
@@ -239,9 +240,11 @@ struct Log::Impl {
 
   // The first reports the outcome of the second.
   static Result<Log> open_log(const std::shared_ptr<StorageBackend>& storage, Options options,
-                              detail::OpenWait& wait);
+                              detail::OpenWait& wait, const detail::AdjustOptions& adjust = {});
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
-                                            Options options, detail::OpenWait& wait);
+                                            Options options, detail::OpenWait& wait,
+                                            const detail::AdjustOptions& adjust);
+  Result<void> store_own_settings(bool clean);
   Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                            const std::shared_ptr<detail::OpenJournal>& journal);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,

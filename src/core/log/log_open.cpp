@@ -6,19 +6,19 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
-#include "log/open_wait.hpp"
 #include "platform/platform.hpp"
+#include "storage/open_wait.hpp"
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
+#include "varve/detail/base/waiting_open.hpp"
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/readers_file.hpp"
-#include "varve/detail/state/waiting_open.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/file_storage.hpp"
@@ -99,9 +99,14 @@ Result<void> check(const Options& options) {
   return check_level(options.compression);
 }
 
-void derive_options(Options& options) {
-  if (options.delete_consumed) options.reader_pins = true;
-  options.segment_bytes = Room::segment_bytes_for(options);
+// Recovery reports what is wrong with a manifest that does not load.
+Result<void> adjust_options(StorageBackend& storage, const AdjustOptions& adjust,
+                            Options& options) {
+  const auto manifest = load_manifest(storage);
+  if (!manifest.has_value() && manifest.error() != Errc::corrupt) return manifest.error();
+  VARVE_TRY(adjust(manifest.has_value() && *manifest ? (*manifest)->settings : StoredSettings{},
+                   options));
+  return resolve_options(options);
 }
 
 Result<Recovered> recover_alone(StorageBackend& storage, StorageLock& lock,
@@ -128,6 +133,13 @@ Result<void> start_threads(Tasks& tasks) {
 }
 
 }  // namespace
+
+Result<void> resolve_options(Options& options) {
+  if (options.delete_consumed) options.reader_pins = true;
+  options.segment_bytes = Room::segment_bytes_for(options);
+  return check(options);
+}
+
 }  // namespace detail
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
@@ -135,11 +147,11 @@ Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
 }
 
 Result<Log> detail::open_log_calling(const std::filesystem::path& directory, Options options,
-                                     const std::function<void()>& meanwhile) {
+                                     const std::function<void()>& meanwhile,
+                                     const AdjustOptions& adjust) {
   OpenWait wait(options, meanwhile);
   const bool create = options.create && options.access == Access::read_write;
-  detail::derive_options(options);
-  auto checked = detail::check(options);
+  auto checked = detail::resolve_options(options);
   if (checked) wait.await_creation([&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
                          : std::move(checked).error();
@@ -147,7 +159,7 @@ Result<Log> detail::open_log_calling(const std::filesystem::path& directory, Opt
     if (const std::string risk = file_system_risk(directory); !risk.empty())
       EventLog(options.logger.get(), (*storage)->describe())
           .write(events::unsafe_file_system, std::string_view(risk));
-  if (storage) return LogImpl::open_log(*storage, std::move(options), wait);
+  if (storage) return LogImpl::open_log(*storage, std::move(options), wait, adjust);
   detail::EventLog(options.logger.get(), directory.string())
       .write_error(detail::events::open_failed, storage.error());
   return storage.error();
@@ -160,10 +172,10 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
 }
 
 Result<Log> Log::Impl::open_log(const std::shared_ptr<StorageBackend>& storage, Options options,
-                                detail::OpenWait& wait) {
+                                detail::OpenWait& wait, const detail::AdjustOptions& adjust) {
   const std::shared_ptr<Logger> logger = options.logger;
   const bool is_replica = options.replicator != nullptr;
-  auto impl = Impl::open(storage, std::move(options), wait);
+  auto impl = Impl::open(storage, std::move(options), wait, adjust);
   if (!impl) {
     const Error error =
         detail::in_log(*storage, is_replica ? detail::for_replica(impl.error()) : impl.error());
@@ -183,9 +195,9 @@ Result<Log> Log::Impl::open_log(const std::shared_ptr<StorageBackend>& storage, 
 }
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
-                                                   Options options, detail::OpenWait& wait) {
-  detail::derive_options(options);
-  VARVE_TRY(detail::check(options));
+                                                   Options options, detail::OpenWait& wait,
+                                                   const detail::AdjustOptions& adjust) {
+  VARVE_TRY(detail::resolve_options(options));
   wait.await_creation([&] { return storage; });
   auto impl = std::make_unique<Impl>();
   // Taken out of the options, which a Reader may keep long after the log is closed. So only this
@@ -199,6 +211,7 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
     VARVE_TRY(detail::check_place(*storage, options));  // a lock is a file, too
     VARVE_TRY_ASSIGN(impl->lock, wait.lock(*storage));
   }
+  if (adjust) VARVE_TRY(detail::adjust_options(*storage, adjust, options));
   const auto begin = std::chrono::steady_clock::now();
   if (!writes)
     VARVE_TRY(impl->open_reader(std::move(storage), std::move(options), journal.get()));
@@ -246,6 +259,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.cipher) VARVE_TRY(detail::LogAccess{*this}.attach(*core->options.cipher));
 
   versions.emplace(*core, recovered.has_durable_names);
+  VARVE_TRY(store_own_settings(recovered.manifest.clean));
   VARVE_TRY(detail::equalize_copies(*versions, found));
   const bool was_encrypted = recovered.manifest.encrypted;
   const bool encrypts = detail::encrypting(core->options.cipher) != nullptr;
@@ -330,7 +344,7 @@ Result<void> Log::set_retention(const Retention& retention) {
   VARVE_TRY(detail::start_threads(impl_->core->tasks));
   impl_->core->policies.set_retention(retention);
   impl_->core->tasks.wake(detail::Work::maintain);
-  return {};
+  return impl_->store_own_settings(/*clean=*/false);
 }
 
 Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
@@ -347,7 +361,7 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   impl_->core->policies.set_compaction(std::move(changed.compaction));
   impl_->core->tasks.wake(detail::Work::maintain);
   impl_->core->tasks.wake(detail::Work::compact);
-  return {};
+  return impl_->store_own_settings(/*clean=*/false);
 }
 
 Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options,

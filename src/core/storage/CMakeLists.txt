@@ -8,6 +8,7 @@ target_sources(
   held_locks.cpp
   file_storage.cpp
   memory_storage.cpp
+  open_wait.cpp
   posix_file.cpp
   reader_lock.cpp
   sigbus_guard.cpp

@@ -20,7 +20,13 @@ class DirectoryTurn final : public WriterTurn {
   DirectoryTurn(Descriptor directory, const std::string& path) noexcept
       : locks_(std::move(directory)), path_(path) {
     const off_t row = current_row();
-    while (const auto taken = find_ticket(row, ticket_, columns)) ticket_ = *taken + 1;
+    // The system finds any ticket of a range, mostly the oldest, so long steps reach the last sooner.
+    for (off_t step = 0; ticket_ < columns;) {
+      const auto taken = find_ticket(row, ticket_ + step, columns);
+      if (!taken && step == 0) break;
+      if (taken) ticket_ = *taken + 1;
+      step = taken ? 2 * step + 1 : step / 4;
+    }
     // Only a foreign lock reaches the last column.
     if (ticket_ >= columns) ticket_ = 0;
   }
@@ -38,7 +44,17 @@ class DirectoryTurn final : public WriterTurn {
           "; open it again");
     const off_t row = current_row();
     if (row != row_) show_in(row);
-    return !find_ticket(row, 0, ticket_);
+    first_ = ticket_;
+    while (const auto earlier = find_ticket(row, 0, first_)) {
+      // A foreign lock has no ticket.
+      if (*earlier >= first_) return false;
+      first_ = *earlier;
+    }
+    return first_ == ticket_;
+  }
+
+  std::uint64_t writers_ahead() const noexcept override {
+    return static_cast<std::uint64_t>(ticket_ - first_);
   }
 
  private:
@@ -83,6 +99,7 @@ class DirectoryTurn final : public WriterTurn {
   const std::string& path_;
   bool was_here_ = false;
   off_t ticket_ = 0;  // two that join at once may get the same; the writer's lock then decides
+  off_t first_ = 0;   // the lowest ticket at the last look
   std::optional<off_t> row_;
 };
 

@@ -21,7 +21,8 @@ Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
     if (options.create || !detail::is_missing(storage.error())) return storage.error();
     return std::shared_ptr<PartitionLog>();
   }
-  options.create = true;  // a crash may have left the folder empty
+  options.create = true;         // a crash may have left the folder empty
+  options.keep_settings = true;  // they are the topic's, and only the broker knows its holds
   VARVE_TRY_ASSIGN(options.journal, context.journal.get(context));
   // A log that has crashed with a lease keeps the journal for one more opening.
   if (bypasses_journal && !detail::may_need_journal(**storage)) options.journal = nullptr;

@@ -24,6 +24,9 @@ VARVE_EXPORT Result<CompactionReport> preview_full_compaction(const Log& log,
 // Whether an append to this writable log would be encrypted.
 VARVE_EXPORT bool encrypts_appends(const Log& log);
 
+// Whether a read-only log could store a pin there: see Options::reader_pins.
+VARVE_EXPORT bool accepts_reader_pins(const StorageBackend& storage);
+
 // ENOTEMPTY if the target of a copy holds anything but a lock file and hidden entries.
 VARVE_EXPORT Result<void> check_empty(StorageBackend& to);
 

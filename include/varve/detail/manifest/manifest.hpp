@@ -16,6 +16,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_format.hpp"
 #include "varve/detail/manifest/clock_format.hpp"
+#include "varve/detail/manifest/settings_format.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -109,6 +110,12 @@ struct ManifestFacts {
   // interrupted or met damage. Stored as a number of segments, so it may grow to the end of one.
   std::uint64_t compared_offset = 0;
 
+  // When a compaction pass is due to remove expired tombstones. `no_time`: none is known.
+  std::int64_t expiry_pass_ms = no_time;
+
+  // No segment that ends at the start of an epoch up to this one has a tail. 0: unknown.
+  std::uint32_t tail_free_epoch = 0;
+
   // Where the compacted prefix of a replica ends. Only the frames after it are one entry each.
   std::uint64_t prefix_sequence = 0;
   std::uint64_t prefix_offset = 0;
@@ -118,6 +125,7 @@ struct ManifestFacts {
   std::optional<CheckpointMeta> checkpoint{};
   JournalMark journal{};
   ClockSteps clock{};
+  StoredSettings settings{};
 
   // The log was durable at least up to this offset, wherever its segments end.
   std::uint64_t least_end_offset() const noexcept {
@@ -189,8 +197,8 @@ std::vector<std::byte> encode_manifest(const Manifest& manifest);
 Result<Manifest> decode_manifest(Bytes file);
 
 // Layout (docs/internals/format.md): a head, then epochs, segments, dropped segments and what
-// compacted ones replaced, the clock, then the check. Each version has added fields to the end of
-// the head.
+// compacted ones replaced, the optional parts, then the check. Each version has added fields
+// to the end of the head.
 inline constexpr std::uint32_t manifest_version = 7;
 inline constexpr std::uint32_t manifest_prefix_version = 2;
 inline constexpr std::uint32_t manifest_checkpoint_version = 3;
@@ -200,6 +208,7 @@ inline constexpr std::uint32_t manifest_ring_version = 5;
 inline constexpr std::size_t manifest_fixed_bytes = 120;
 inline constexpr std::size_t manifest_checkpoint_at = 136;
 inline constexpr std::size_t manifest_lease_at = 176;
+inline constexpr std::size_t manifest_tail_free_at = 188;
 inline constexpr std::size_t manifest_stamp_at = 192;
 inline constexpr std::size_t manifest_path_at = 200;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
@@ -217,6 +226,8 @@ inline constexpr std::uint32_t flag_copy = 64;
 inline constexpr std::uint32_t flag_values = 128;
 inline constexpr std::uint32_t flag_pins = 256;
 inline constexpr std::uint32_t flag_clock = 512;
+inline constexpr std::uint32_t flag_settings = 1024;
+inline constexpr std::uint32_t flag_expiry_pass = 2048;
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -265,7 +276,9 @@ inline std::uint32_t flags_of(const ManifestFacts& facts) noexcept {
          (facts.replicated ? flag_replicated : 0u) | (facts.truncating ? flag_truncating : 0u) |
          (facts.encrypted ? flag_encrypted : 0u) | (facts.checkpoint ? flag_checkpoint : 0u) |
          (facts.is_copy ? flag_copy : 0u) | (facts.has_values ? flag_values : 0u) |
-         (facts.has_pins ? flag_pins : 0u) | (facts.clock.boot != 0 ? flag_clock : 0u);
+         (facts.has_pins ? flag_pins : 0u) | (facts.clock.boot != 0 ? flag_clock : 0u) |
+         (settings_bytes(facts.settings) != 0 ? flag_settings : 0u) |
+         (facts.expiry_pass_ms != no_time ? flag_expiry_pass : 0u);
 }
 
 // The size of the head without the journal's path, which ends it. 0: no manifest has that version.
@@ -361,6 +374,19 @@ inline std::uint64_t compared_offset(const Manifest& manifest, std::size_t segme
   return is_listed ? manifest.segments[segments - 1].end_offset : manifest.next_offset;
 }
 
+// The parts that follow the lists, each only if its flag is set.
+inline std::size_t optional_parts_bytes(const ManifestFacts& facts) noexcept {
+  return clock_bytes(facts.clock) + settings_bytes(facts.settings) +
+         (facts.expiry_pass_ms != no_time ? 8 : 0);
+}
+
+inline void put_optional_parts(std::byte* at, const ManifestFacts& facts) {
+  at = put_clock(at, facts.clock);
+  put_settings(at, facts.settings);
+  if (facts.expiry_pass_ms != no_time)
+    store_le(at + settings_bytes(facts.settings), facts.expiry_pass_ms);
+}
+
 inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
@@ -370,7 +396,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
-                           compacted * manifest_replaced_bytes + clock_bytes(manifest.clock) +
+                           compacted * manifest_replaced_bytes + optional_parts_bytes(manifest) +
                            manifest_check_bytes;
   std::vector<std::byte> file(size);
   std::byte* at = file.data();
@@ -401,6 +427,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   if (manifest.checkpoint) put_checkpoint(at + manifest_checkpoint_at, *manifest.checkpoint);
   store_le(at + manifest_lease_at, manifest.journal.lease);
   store_le(at + manifest_lease_at + 8, manifest.journal.renewals);
+  store_le(at + manifest_tail_free_at, manifest.tail_free_epoch);
   store_le(at + manifest_stamp_at, manifest.stamp);
   std::ranges::copy(path, at + manifest_path_at);
   at += head;
@@ -426,8 +453,9 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
     store_le(at + 24, segment.replaced->last_end);
     at += manifest_replaced_bytes;
   }
-  at = put_clock(at, manifest.clock);
-  store_le(at, checksum({file.data(), size - manifest_check_bytes}));
+  put_optional_parts(at, manifest);
+  const Bytes checked = Bytes(file).first(size - manifest_check_bytes);
+  store_le(file.data() + checked.size(), checksum(checked));
   return file;
 }
 
@@ -464,8 +492,28 @@ inline ManifestFacts get_head(Bytes head) {
     facts.journal = {load_le<std::uint64_t>(at + manifest_lease_at),
                      std::string(text(head.subspan(manifest_head_bytes(version)))),
                      load_le<std::uint32_t>(at + manifest_lease_at + 8)};
-  if (version >= manifest_version) facts.stamp = load_le<std::uint64_t>(at + manifest_stamp_at);
+  if (version >= manifest_version) {
+    facts.tail_free_epoch = load_le<std::uint32_t>(at + manifest_tail_free_at);
+    facts.stamp = load_le<std::uint64_t>(at + manifest_stamp_at);
+  }
   return facts;
+}
+
+inline Result<void> get_optional_parts(Bytes parts, std::uint32_t flags, ManifestFacts& facts) {
+  if ((flags & flag_clock) != 0) {
+    auto clock = get_clock(parts);
+    if (!clock) return bad_manifest("the steps of the clock are invalid");
+    facts.clock = *std::move(clock);
+  }
+  parts = parts.subspan(clock_bytes(facts.clock));
+  if ((flags & flag_settings) != 0) {
+    VARVE_TRY_ASSIGN(facts.settings, get_settings(parts));
+    parts = parts.subspan(settings_part_bytes);
+  }
+  if ((flags & flag_expiry_pass) == 0) return {};
+  if (parts.size() < 8) return bad_manifest("the time of the next compaction pass is missing");
+  facts.expiry_pass_ms = load_le<std::int64_t>(parts.data());
+  return {};
 }
 
 // Whether the bytes are undamaged, whatever their version.
@@ -530,11 +578,9 @@ inline Result<Manifest> decode_manifest(Bytes file) {
                                  load_le<std::uint64_t>(at + 24)};
     ++segment;
   }
-  if (version == manifest_version && (load_le<std::uint32_t>(file.data() + 56) & flag_clock) != 0) {
-    auto clock = get_clock({at, file.data() + file.size() - manifest_check_bytes});
-    if (!clock) return bad_manifest("the steps of the clock are invalid");
-    manifest.clock = *std::move(clock);
-  }
+  if (version == manifest_version)
+    VARVE_TRY(get_optional_parts({at, file.data() + file.size() - manifest_check_bytes},
+                                 load_le<std::uint32_t>(file.data() + 56), manifest));
   manifest.compared_offset = compared_offset(manifest, load_le<std::uint16_t>(file.data() + 58));
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   return manifest;

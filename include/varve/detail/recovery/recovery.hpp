@@ -77,6 +77,7 @@ inline Manifest new_manifest(const Options& options) {
   if (options.replicator) ++manifest.generation;
   manifest.start_offset = manifest.next_offset = options.first_offset.value;
   manifest.epochs = {{first_epoch(manifest.log, options), options.first_offset.value}};
+  if (!options.keep_settings) manifest.settings = settings_of(options);
   return manifest;
 }
 

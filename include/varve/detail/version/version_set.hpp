@@ -50,7 +50,8 @@ class VersionSet {
       : core(log),
         locks(log.locks),
         has_durable_names_(has_durable_names),
-        generation_(log.current.facts()->generation) {}
+        generation_(log.current.facts()->generation),
+        settings_(log.current.facts()->settings) {}
 
   CurrentVersion::Pointer current() const { return core.current.get(); }
 
@@ -67,6 +68,17 @@ class VersionSet {
   Result<void> commit(const FactsEdit& edit) {
     VARVE_TRY(store_and_publish(VersionEdit{edit}));
     return {};
+  }
+
+  // Stores them unless the manifest has them. After an error they go with the next commit. See
+  // FactsEdit for `clean`. One call at a time.
+  Result<void> commit_settings(const StoredSettings& settings, bool clean) {
+    {
+      const MutexLock lock(locks.manifest);
+      settings_ = settings;
+      if (core.current.facts()->settings == settings) return {};
+    }
+    return commit(FactsEdit{.clean = clean});
   }
 
   // Whether the assumptions of the edit hold.
@@ -200,6 +212,7 @@ class VersionSet {
     const auto next = new_shared<LogVersion>(apply_edit(*base, edit));
     Manifest manifest = next->manifest();
     manifest.truncating = edit.cuts_files;
+    manifest.settings = settings_;
     const std::uint64_t end = edit.moves_end ? edit.end->next_offset : core.marks.end.load();
     core.clock.update(manifest.clock, {{manifest.start_offset}, {end}});
     const auto facts = new_shared<ManifestFacts>();
@@ -305,6 +318,7 @@ class VersionSet {
 
   const bool has_durable_names_;
   std::uint64_t generation_ VARVE_GUARDED_BY(locks.manifest);  // the last one that was written
+  StoredSettings settings_ VARVE_GUARDED_BY(locks.manifest);
   std::optional<std::uint32_t> stamped_epoch_ VARVE_GUARDED_BY(locks.manifest);
   std::uint64_t stamp_ VARVE_GUARDED_BY(locks.manifest) = 0;
   std::function<void(const ManifestFacts&)> on_stored_ VARVE_GUARDED_BY(locks.manifest);

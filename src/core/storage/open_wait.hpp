@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 
@@ -11,6 +12,21 @@
 #include "varve/storage.hpp"
 
 namespace varve::inline v0::detail {
+
+// How long a writer sleeps that has others ahead of it: half of the time that they will take at the
+// queue's recent pace. So it looks about as often as the logarithm of their number.
+class QueuePace {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  Clock::duration pause_for(std::uint64_t ahead, Clock::time_point now) noexcept;
+
+ private:
+  std::uint64_t ahead_ = 0;  // 0: this is the first look
+  Clock::time_point looked_{};
+  Clock::time_point moved_{};  // the last look that found fewer ahead
+  Clock::duration turn_{};
+};
 
 // It polls, because no wait for a file lock has a timeout. One thread at a time.
 class OpenWait {
@@ -31,7 +47,7 @@ class OpenWait {
   using Clock = std::chrono::steady_clock;
 
   bool is_over() const { return deadline_ && Clock::now() >= *deadline_; }
-  void pause(Clock::duration least, Clock::time_point since);
+  void pause(Clock::duration length);
 
   const bool awaits_creation_;
   const Deadline deadline_;
