@@ -73,12 +73,13 @@ UPWARD_INCLUDES = {
 }
 
 # The only private headers that the command includes: stateless functions on which a client and the
-# server, or a dry run and the real one, must agree.
+# server, or a dry run and the real one, or the command and a log's program, must agree.
 CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/base/memory_shares.hpp", "src/auth/acl_names.hpp",
                    "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp",
                    "src/stream/topic/cleanup_policy.hpp", "include/varve/detail/base/dry_run.hpp",
-                   "src/stream/format/records.hpp"}
+                   "src/stream/format/records.hpp", "include/varve/detail/base/stored_settings.hpp",
+                   "include/varve/detail/base/waiting_open.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/attach.hpp",

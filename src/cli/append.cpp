@@ -1,7 +1,6 @@
 // varve append: a record a line from standard input, and the offset of each once it is safe.
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstddef>
@@ -14,38 +13,24 @@
 
 #include <fmt/format.h>
 
+#include "append_turns.hpp"
 #include "broker_folder.hpp"
 #include "commands.hpp"
 #include "record_input.hpp"
 #include "terminal.hpp"
-#include "varve/detail/base/dry_run.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
 namespace {
-
-// Of lines that are one append. A segment must have room for them. Damage to a batch costs all its
-// records, so it is large only where compression gains by that.
-std::size_t batch_bytes(const AppendCommand& command) {
-  const std::size_t most = command.compression.codec ? 128 * 1024 : 4 * 1024;
-  return command.segment_bytes ? std::min<std::size_t>(most, *command.segment_bytes / 4) : most;
-}
 
 // Lines are appended as they arrive: all that is there is handed to the operating system, one flush
 // makes it durable, and only then are its offsets told. Slow input is thereby acknowledged line by
 // line, and fast input costs a flush for this many bytes.
 constexpr std::size_t unacknowledged_bytes_max = 4 << 20;
 
-// Input from a file never lets the command idle, and it waits for each sync anyway. Waking the log's
-// background threads would then only cost time.
-bool does_own_chores(const AppendCommand& command) {
-  return command.ack == Ack::disk && RecordInput::is_file();
-}
-
 class Appender {
  public:
-  Appender(Log& log, const AppendCommand& command)
-      : log_(log), command_(command), batch_bytes_(batch_bytes(command)), input_(command.input) {}
+  explicit Appender(const AppendCommand& command) : command_(command), input_(command.input) {}
 
   Exit run();
 
@@ -58,11 +43,11 @@ class Appender {
   bool acknowledge();
   void print_offsets();
 
-  Log& log_;
   const AppendCommand& command_;
-  const std::size_t batch_bytes_;
   Output output_;
   StopSignals stop_;
+  AppendTurns turns_{command_, stop_};
+  std::size_t batch_bytes_ = 0;
   ProgressLine progress_{"appended", !is_terminal(STDIN_FILENO) && !is_terminal(STDOUT_FILENO)};
   RecordInput input_;
   std::vector<Record> batch_{};         // to be appended together
@@ -75,17 +60,22 @@ class Appender {
 };
 
 Exit Appender::run() {
+  if (const Result<void> started = turns_.start(); !started) return fail(started.error());
   for (bool more = true; more;) {
-    const Result<RecordInput::State> state = input_.fill(stop_);
+    batch_bytes_ = turns_.batch_bytes();
+    const Result<RecordInput::State> state = input_.fill(stop_, turns_.input_timeout_ms());
     if (!state) exit_ = fail(state.error());
     more = state && append_available() && *state == RecordInput::State::open;
     if (more && unacknowledged_bytes_ < unacknowledged_bytes_max && RecordInput::is_ready())
       continue;
-    if (!acknowledge()) break;
-    // As in the background, a failure that matters also fails the next append or close().
-    if (more && does_own_chores(command_)) (void)log_.tick();
+    const bool has_appended = !unacknowledged_.empty();
+    if (!acknowledge() || !more) break;
+    if (const Result<void> rested = turns_.rest(has_appended); !rested) {
+      exit_ = fail(rested.error());
+      break;
+    }
   }
-  const Result<void> closed = log_.close();
+  const Result<void> closed = turns_.end();
   if (!closed) exit_ = worse(exit_, fail(closed.error()));
   if (stop_.requested() && exit_ == Exit::ok) stop_.die_of_it();
   return exit_;
@@ -121,7 +111,10 @@ bool Appender::add(const RecordSource& source) {
 // Appends the lines that were taken. False if one was refused: those before it stand.
 bool Appender::append_batch() {
   const auto taken = std::span(batch_).first(lines_.size());
-  const Result<void> all = taken.empty() ? Result<void>() : append(taken);
+  if (taken.empty()) return true;
+  if (const Result<void> turn = turns_.take(); !turn)
+    return refuse(turn.error(), lines_.front(), lines_.front());
+  const Result<void> all = append(taken);
   // After this error any of them may be in the log. After the others, none is.
   if (!all && all.error() == Errc::failed)
     return refuse(all.error(), lines_.front(), lines_.back());
@@ -135,7 +128,7 @@ bool Appender::append_batch() {
 }
 
 Result<void> Appender::append(std::span<const Record> records) {
-  const Result<OffsetRange> offsets = log_.append(records, {.ack = Ack::os});
+  const Result<OffsetRange> offsets = turns_.log().append(records, {.ack = Ack::os});
   if (!offsets) return offsets.error();
   appended_ += records.size();
   if (unacknowledged_.empty()) unacknowledged_.begin = offsets->begin;
@@ -147,9 +140,8 @@ bool Appender::refuse(const Error& error, std::uint64_t first_line, std::uint64_
   const std::string lines = first_line == last_line
                                 ? fmt::format("line {}", first_line)
                                 : fmt::format("lines {} to {}", first_line, last_line);
-  const char* const flag = command_.segment_bytes ? "--segment-bytes" : "--max-record-bytes";
   complain(error == Errc::batch_too_large
-               ? fmt::format("{}: the record is too large; raise {}", lines, flag)
+               ? fmt::format("{}: the record is too large; raise {}", lines, turns_.size_flag())
                : fmt::format("{}: {}", lines, explain(error)));
   exit_ = exit_for(error);
   return false;
@@ -159,7 +151,7 @@ bool Appender::refuse(const Error& error, std::uint64_t first_line, std::uint64_
 // for.
 bool Appender::acknowledge() {
   if (!unacknowledged_.empty() && command_.ack == Ack::disk) {
-    const Result<void> synced = log_.sync();
+    const Result<void> synced = turns_.log().sync();
     if (!synced) {
       exit_ = worse(exit_, fail(synced.error()));
       return false;
@@ -205,48 +197,12 @@ void Appender::print_offsets() {
   }
 }
 
-// Lets the log accept every record that the input accepts, unless --segment-bytes rules that out.
-Result<void> set_size_limits(const AppendCommand& command, Options& options) {
-  constexpr std::size_t page = 4096;
-  constexpr std::size_t encoding_bytes = page;  // lengths and times; a segment has a header, too
-  if (command.segment_bytes) options.segment_bytes = *command.segment_bytes;
-  const std::size_t batch =
-      std::max(command.input.record_limit() + encoding_bytes, batch_bytes(command));
-  const std::size_t segment = (batch / page + 3) * page;
-  if (segment > options.segment_bytes && command.segment_bytes) {
-    if (!command.input.max_record_bytes) return {};
-    return Error(Errc::invalid_argument,
-                 fmt::format("--max-record-bytes {} needs --segment-bytes {} or more",
-                             command.input.record_limit(), segment));
-  }
-  options.segment_bytes = std::max(options.segment_bytes, static_cast<std::uint32_t>(segment));
-  options.batch_bytes_max = static_cast<std::uint32_t>(batch);
-  return {};
-}
-
 }  // namespace
 
 Exit run(const AppendCommand& command) {
   if (const auto allowed = refuse_broker_folder(command.directory); !allowed)
     return fail(allowed.error());
-  Options options;
-  if (const auto set = set_size_limits(command, options); !set) return fail(set.error());
-  options.compression = command.compression;
-  options.cipher = command.cipher;
-  options.keep_encryption = !command.encrypt;
-  options.file_mode = command.file_mode;
-  options.open_timeout = command.open_timeout;
-  if (does_own_chores(command)) options.background = Background::manual;
-  Result<Log> log = Log::open(command.directory, std::move(options));
-  if (!log) return fail(log.error());
-  complain_of_torn(log->recovery());
-  // Neither lock out the log's other writers, nor store in plain text what came with a key.
-  if (command.cipher && command.cipher->encrypts_new_data() && !detail::encrypts_appends(*log))
-    return fail({Errc::invalid_argument,
-                 command.directory.string() +
-                     " is not encrypted; leave out --key-file, or add --encrypt to encrypt it "
-                     "from now on"});
-  return Appender(*log, command).run();
+  return Appender(command).run();
 }
 
 }  // namespace varve::cli

@@ -48,7 +48,7 @@ Result<void> restore_and_truncate(const std::filesystem::path& to, Offset end,
   const auto copied =
       restore(command.from, to, {.progress = progress, .file_mode = command.file_mode});
   if (!copied) return copied.error();
-  Result<Log> log = Log::open(to, truncating(command.cipher));
+  Result<Log> log = open_to_change(to, truncating(command.cipher), std::nullopt);
   if (!log) return log.error();
   const Result<bool> erased = truncate_and_erase(*log, end);
   if (!erased.has_value()) return erased.error();

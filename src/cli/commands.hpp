@@ -15,10 +15,12 @@
 #include "record_output.hpp"
 #include "varve/inspect.hpp"
 #include "varve/options.hpp"
+#include "writer.hpp"
 
 namespace varve::cli {
 
 // Each of these registers a command or a group of commands; see program.hpp.
+void add_configure_command(Command& varve);
 void add_pin_commands(Command& varve);
 void add_archive_commands(Command& varve);
 void add_bench_command(Command& varve);
@@ -32,7 +34,7 @@ struct AppendCommand {
   std::optional<std::uint32_t> segment_bytes{};
   Compression compression{};
   std::optional<std::uint32_t> file_mode{};
-  std::chrono::milliseconds open_timeout{0};
+  OpenTimeout open_timeout{};
   std::shared_ptr<const Cipher> cipher{};
   bool encrypt = false;  // also a log that is in plain text so far
 };
@@ -64,6 +66,7 @@ struct TrimCommand {
   std::optional<std::uint64_t> keep_bytes{};  // or that
   TimeKind by = TimeKind::timestamp;
   bool ignore_pins = false;
+  OpenTimeout open_timeout{};
   bool dry_run = false;
   bool json = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -73,6 +76,7 @@ struct TruncateCommand {
   std::filesystem::path directory{};
   std::optional<Place> from{};  // the first record that goes
   TimeKind by = TimeKind::append_time;
+  OpenTimeout open_timeout{};
   bool dry_run = false;
   bool json = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -82,8 +86,9 @@ struct CompactCommand {
   std::filesystem::path directory{};
   std::optional<std::uint64_t> key_map_bytes{};
   std::optional<std::chrono::milliseconds> delete_retention{};
-  std::optional<std::uint32_t> join_bytes{};  // nullopt: each segment stays one
+  std::optional<std::uint32_t> join_bytes{};
   bool all = false;
+  OpenTimeout open_timeout{};
   bool dry_run = false;
   bool json = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -145,6 +150,7 @@ struct RecoverCommand {
 struct SalvageCommand {
   std::filesystem::path directory{};
   bool dry_run = false;
+  OpenTimeout open_timeout{};
 };
 
 Exit run(const AppendCommand& command);

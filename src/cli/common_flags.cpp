@@ -75,6 +75,14 @@ std::pair<Flag, Flag> add_output_format(Command& command, OutputFormat& format) 
   return {json, keys.excludes(json)};
 }
 
+Result<std::uint32_t> parse_segment_bytes(std::string_view text) {
+  constexpr std::uint64_t page = 4096;
+  const Result<std::uint64_t> size = parse_size(text);
+  if (!size) return size.error();
+  if (*size < 16'000 || *size > 1u << 30) return bad_value(text, "is not between 16KiB and 1GiB");
+  return static_cast<std::uint32_t>((*size + page - 1) / page * page);
+}
+
 Result<Place> read_place(std::string_view text) {
   const Result<ParsedPlace> parsed = parse_place(text, wall_clock_time());
   if (!parsed) return parsed.error();

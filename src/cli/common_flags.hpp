@@ -1,6 +1,7 @@
 // Flags that several commands share, so that they have the same names, forms and help.
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 #include <string_view>
 
@@ -20,6 +21,9 @@ void add_input_format(Command& command, InputFormat& format);
 
 // --json and --keys.
 std::pair<Flag, Flag> add_output_format(Command& command, OutputFormat& format);
+
+// Rounds up to whole pages.
+Result<std::uint32_t> parse_segment_bytes(std::string_view text);
 
 // parse_place() at the current time. Unless the local zone is UTC, a time of day needs its zone.
 Result<Place> read_place(std::string_view text);

@@ -1,5 +1,6 @@
 // varve compact: keeps only the latest record of each key.
 #include <algorithm>
+#include <chrono>
 #include <string>
 
 #include <fmt/format.h>
@@ -37,10 +38,11 @@ void print(const CompactionReport& report, Offset end, Output& output) {
     output.line("more      passes would follow: there are more keys than one can remember");
 }
 
-Offset sealed_end(const Log& log) {
+// Of the segments that end by `limit`. `all` counts the active one as sealed.
+Offset sealed_end(const Log& log, bool all = false, Offset limit = offset_max) {
   Offset end{};
   for (const SegmentInfo& segment : log.segments())
-    if (segment.sealed) end = segment.offsets.end;
+    if ((segment.sealed || all) && segment.offsets.end <= limit) end = segment.offsets.end;
   return end;
 }
 
@@ -56,6 +58,26 @@ std::string why_incomplete(const Log& log, const CompactionReport& report) {
       active.value, log.end_offset().value);
 }
 
+// The flags override the stored compaction for this run.
+Result<void> obey_compaction(const CompactCommand& command, const StoredSettings& settings,
+                             Options& options) {
+  if (compacts_in_its_own_way(settings))
+    return Error(Errc::invalid_argument,
+                 "the log's program compacts it with its own callbacks or clock, so this command "
+                 "could delete records that the program keeps; let the program compact it, or "
+                 "first run 'varve configure --compaction off'");
+  Compaction& compaction = options.compaction.emplace(compaction_of(settings));
+  if (command.key_map_bytes) compaction.key_map_bytes = *command.key_map_bytes;
+  if (command.delete_retention) compaction.delete_retention = *command.delete_retention;
+  compaction.max_lag = {};  // only --all seals a segment
+  // A merged segment expires later. A log that stores no compaction may have an unknown retention.
+  const bool may_join = settings.compaction && settings.retention_age.count() == 0;
+  compaction.join_segments = command.join_bytes || (may_join && compaction.join_segments);
+  auto obeyed = obey_sizes(settings, options);
+  if (command.join_bytes) options.segment_bytes = *command.join_bytes;
+  return obeyed;
+}
+
 }  // namespace
 
 Exit run(const CompactCommand& command) {
@@ -64,20 +86,25 @@ Exit run(const CompactCommand& command) {
   Options options = looking(command.cipher);
   if (!command.dry_run) options.access = Access::read_write;
   options.background = Background::manual;  // what is done here is all that is to be done
-  Compaction& compaction = options.compaction.emplace();
-  if (command.key_map_bytes) compaction.key_map_bytes = *command.key_map_bytes;
-  if (command.delete_retention) compaction.delete_retention = *command.delete_retention;
-  // Nobody says here what retention the log has.
-  compaction.join_segments = command.join_bytes.has_value();
-  if (command.join_bytes) options.segment_bytes = *command.join_bytes;
-  Result<Log> log = Log::open(command.directory, options);
+  Compaction compaction;
+  Offset first_young = offset_max;  // Log::compact ignores the lag, but not the limit
+  const auto obey = [&](const StoredSettings& settings, Options& opening) {
+    auto obeyed = obey_compaction(command, settings, opening);
+    if (!obeyed) return obeyed;
+    compaction = *opening.compaction;
+    opening.compaction->limit = [&first_young] { return first_young; };
+    return obeyed;
+  };
+  Result<Log> log = open_to_change(command.directory, options, command.open_timeout, obey);
   if (!log) return fail(log.error());
-  if (!command.dry_run) complain_of_torn(log->recovery());
-  announce(command.dry_run,
-           fmt::format("delete all but the latest record of each key in {} segments of {}, and "
-                       "tombstones after {}; records without a key stay",
-                       command.all ? "all" : "the sealed", command.directory.string(),
-                       in_words(compaction.delete_retention)));
+  if (compaction.min_lag.count() > 0) {
+    const auto now = std::chrono::floor<Timestamp::duration>(std::chrono::system_clock::now());
+    const Result<Offset> found = log->find_append_time(now - compaction.min_lag);
+    if (!found) return fail(found.error());
+    first_young = *found;
+  }
+  announce(command.dry_run, compaction_in_words(compaction, command.all ? "all" : "the sealed",
+                                                command.directory.string()));
   if (command.all && !command.dry_run)
     if (const Result<Offset> rolled = log->roll(); !rolled) return fail(rolled.error());
   const Result<CompactionReport> report = [&] {
@@ -93,7 +120,7 @@ Exit run(const CompactCommand& command) {
   if (command.json)
     output.line(json_of(*report).dump());
   else
-    print(*report, command.all ? log->end_offset() : sealed_end(*log), output);
+    print(*report, sealed_end(*log, command.all, first_young), output);
   if (const std::string why = why_incomplete(*log, *report); !why.empty() && !command.all) {
     output.flush();
     complain(why);

@@ -25,6 +25,18 @@ std::string in_words(const Place& place, std::string_view unit) {
   return std::holds_alternative<End>(place) ? "the end" : "the start";
 }
 
+std::string compaction_in_words(const Compaction& compaction, std::string_view which,
+                                std::string_view directory) {
+  std::string words = fmt::format(
+      "delete all but the latest record of each key in {} segments of {}, and tombstones after {}; "
+      "records without a key {}",
+      which, directory, in_words(compaction.delete_retention),
+      compaction.remove_keyless ? "are deleted too" : "stay");
+  if (compaction.min_lag.count() > 0)
+    words += fmt::format("; records younger than {} stay", in_words(compaction.min_lag));
+  return words;
+}
+
 bool is_in_future(Timestamp time) {
   return time > std::chrono::floor<Timestamp::duration>(std::chrono::system_clock::now()) +
                     std::chrono::minutes(1);

@@ -19,6 +19,10 @@ void announce(bool dry_run, std::string_view step);
 // "offset 42", "the last 10 offsets", "the end", or a time. `unit` is what the command counts for -N.
 std::string in_words(const Place& place, std::string_view unit = "offset");
 
+// The plan of a compaction. `which` is "all" or "the sealed".
+std::string compaction_in_words(const Compaction& compaction, std::string_view which,
+                                std::string_view directory);
+
 // Whether `time` is too far ahead of this machine's clock to be the present on another.
 bool is_in_future(Timestamp time);
 

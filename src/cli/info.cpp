@@ -11,6 +11,7 @@
 #include "json.hpp"
 #include "pin.hpp"
 #include "segments.hpp"
+#include "setting_table.hpp"
 #include "terminal.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/file_storage.hpp"
@@ -55,6 +56,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const Result<
                      {"offset_count", log.end_offset() - log.start_offset()},
                      {"bytes", bytes_of(segments)},
                      {"epoch", log.epoch().value},
+                     {"settings", json_of(detail::stored_settings(log))},
                      {"segments", json_of(segments)},
                      {"recovery", json_of(log.recovery())},
                      {"pins", pins_json},
@@ -93,6 +95,8 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, const Result<
   output.line(fmt::format("bytes     {}", bytes_of(segments)));
   output.line(fmt::format("epoch     {}", log.epoch().value));
   print_recovery(log.recovery(), output);
+  for (const std::string& line : lines_of(detail::stored_settings(log)))
+    output.line("setting   " + line);
   if (const auto checkpoint = checkpoint_of(log)) output.line("state     " + to_text(*checkpoint));
   for (const CipherKeyName key : keys) output.line("key       " + to_text(key));
   for (const NamedPin& pin : pins) output.line("pin       " + to_text(pin, log));

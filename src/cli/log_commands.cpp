@@ -14,14 +14,6 @@
 namespace varve::cli {
 namespace {
 
-Result<std::uint32_t> parse_segment_bytes(std::string_view text) {
-  constexpr std::uint64_t page = 4096;
-  const Result<std::uint64_t> size = parse_size(text);
-  if (!size) return size.error();
-  if (*size < 16'000 || *size > 1u << 30) return bad_value(text, "is not between 16KiB and 1GiB");
-  return static_cast<std::uint32_t>((*size + page - 1) / page * page);
-}
-
 Result<Place> read_trim_place(std::string_view text) {
   Result<Place> place = read_place_to_delete(text);
   if (place && (std::holds_alternative<Start>(*place) || std::holds_alternative<End>(*place)))
@@ -38,9 +30,10 @@ void add_append(Command& varve) {
   command.option("--ack", "os|disk", append.ack, parse_ack,
                  "When to print an offset. os: the record survives a crash of this process. disk: "
                  "it also survives a power loss (default)");
-  command.option("--segment-bytes", "SIZE", append.segment_bytes, parse_segment_bytes,
-                 "Size of a segment file, 16KiB to 1GiB, rounded up to a multiple of 4KiB "
-                 "(default: 64MiB, or what --max-record-bytes needs)");
+  command.option(
+      "--segment-bytes", "SIZE", append.segment_bytes, parse_segment_bytes,
+      "Size of a segment file, 16KiB to 1GiB, rounded up to a multiple of 4KiB. "
+      "The log stores it (default: the stored size, or 64MiB, or what --max-record-bytes needs)");
   const Flag compress = command.option(
       "--compress", "CODEC[:LEVEL]", append.compression,
       [](std::string_view text) { return parse_compression(normalized(text)); },
@@ -49,14 +42,16 @@ void add_append(Command& varve) {
   command.option("--file-mode", "MODE", append.file_mode, parse_file_mode,
                  "Octal mode of the log's files, such as 640 to let the group read (default: the "
                  "mode that the log has, or 600 for a new log)");
-  command.option("--open-timeout", "DURATION", append.open_timeout,
-                 duration_between({}, std::chrono::hours(24)),
-                 "Wait this long for other writers to finish, in turn (default: fail at once)");
+  add_open_timeout(command, append.open_timeout);
   const Flag key_file = add_key_file(command, append.cipher);
   command
       .flag("--encrypt", append.encrypt,
             "Begin to encrypt an existing log. Its other writers then need the key too")
       .needs(key_file);
+  command.footer(
+      "The log's stored retention, compaction and bounds apply; see 'varve configure'.\n"
+      "Other writers get a turn when a pipe pauses, or has had the log for half a second. Without "
+      "--open-timeout, the command then waits for them without a limit.");
   command.on_run([&append] { return run(append); });
 }
 
@@ -111,8 +106,8 @@ void add_dump(Command& varve) {
 }
 
 void add_info(Command& varve) {
-  Command& command =
-      varve.add_command("info", "Show offsets, segments and whether the log was closed cleanly");
+  Command& command = varve.add_command(
+      "info", "Show offsets, settings, segments and whether the log was closed cleanly");
   auto& look = command.state<LookCommand>();
   add_directory(command, look.directory);
   add_json(command, look.json);
@@ -138,6 +133,7 @@ void add_salvage(Command& varve) {
       "Make a damaged log or broker writable again, and keep copies of the damaged files");
   auto& salvage = command.state<SalvageCommand>();
   add_directory(command, salvage.directory);
+  add_open_timeout(command, salvage.open_timeout);
   add_dry_run(command, salvage.dry_run);
   command.footer(
       "--dry-run lists the damage as 'varve verify' does, and exits with 4 if there is any.");
@@ -166,6 +162,7 @@ void add_truncate(Command& varve) {
               "Delete the records from this offset or time on; -N deletes the last N records")
       .excludes(after);
   add_time_kind(command, truncate.by);
+  add_open_timeout(command, truncate.open_timeout);
   add_dry_run(command, truncate.dry_run);
   add_json(command, truncate.json);
   command.footer(
@@ -192,6 +189,7 @@ void add_trim(Command& varve) {
       .excludes(before);
   add_time_kind(command, trim.by).needs(before);
   command.flag("--ignore-pins", trim.ignore_pins, "Also delete records that a named pin protects");
+  add_open_timeout(command, trim.open_timeout);
   add_dry_run(command, trim.dry_run);
   add_json(command, trim.json);
   command.footer("Either --before or --keep-bytes is required.");
@@ -211,15 +209,18 @@ void add_compact(Command& varve) {
   command.flag("--all", compact.all,
                "Seal the active segment first. Without this, only sealed segments are compacted");
   command.option("--key-map-bytes", "SIZE", compact.key_map_bytes, size_between(1, UINT64_MAX),
-                 "Memory for keys; with less, compaction takes more passes (default: 64MiB)");
+                 "Memory for keys; with less, compaction takes more passes (default: the stored "
+                 "setting, or 64MiB)");
   command.option(
       "--delete-retention", "DURATION", compact.delete_retention,
       duration_between({}, std::chrono::seconds(1'000'000'000), /*bare_unit=*/{}),
       "How long to keep a tombstone (a key without a value) after the first compaction that sees "
-      "it (default: 1d)");
+      "it (default: the stored setting, or 1d)");
   command.option("--join", "SIZE", compact.join_bytes, parse_segment_bytes,
                  "Merge adjacent segments up to this size. Retention deletes whole segments, so "
-                 "merged records stay longer (default: do not merge)");
+                 "merged records stay longer (default: merge only if the stored compaction does, "
+                 "and there is no retention by age)");
+  add_open_timeout(command, compact.open_timeout);
   add_dry_run(command, compact.dry_run);
   add_json(command, compact.json);
   add_key_file(command, compact.cipher);
@@ -269,11 +270,12 @@ void add_restore(Command& varve) {
 }  // namespace
 
 std::vector<CommandEntry> log_commands() {
-  return {{"append", add_append},     {"read", add_read},       {"checkpoint", add_checkpoint},
-          {"info", add_info},         {"stats", add_stats},     {"verify", add_verify},
-          {"dump", add_dump},         {"salvage", add_salvage}, {"trim", add_trim},
-          {"truncate", add_truncate}, {"compact", add_compact}, {"backup", add_backup},
-          {"restore", add_restore},   {"pin", add_pin_commands}};
+  return {
+      {"append", add_append},     {"read", add_read},        {"checkpoint", add_checkpoint},
+      {"info", add_info},         {"stats", add_stats},      {"verify", add_verify},
+      {"dump", add_dump},         {"salvage", add_salvage},  {"trim", add_trim},
+      {"truncate", add_truncate}, {"compact", add_compact},  {"backup", add_backup},
+      {"restore", add_restore},   {"pin", add_pin_commands}, {"configure", add_configure_command}};
 }
 
 void add_bench_command(Command& varve) {

@@ -17,6 +17,7 @@
 #include "json.hpp"
 #include "place.hpp"
 #include "terminal.hpp"
+#include "varve/detail/base/dry_run.hpp"
 #include "varve/file_storage.hpp"
 
 namespace varve::cli {
@@ -29,6 +30,7 @@ struct PinSettings {
   TimeKind by = TimeKind::timestamp;
   PinOptions options{};
   std::shared_ptr<const Cipher> cipher{};
+  OpenTimeout open_timeout{};
   bool json = false;
   bool dry_run = false;
 };
@@ -49,13 +51,13 @@ Exit list_pins(const PinSettings& settings) {
 }
 
 // Opens the log for a change of the pin. A mistyped name must not pass for a success.
-Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_writer = true) {
+Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_writer,
+                         OpenTimeout timeout = {}) {
   Options options = looking(settings.cipher);
   as_writer = as_writer && !settings.dry_run;
   if (as_writer) options.access = Access::read_write;
-  Result<Log> log = Log::open(settings.directory, options);
+  Result<Log> log = open_to_change(settings.directory, options, timeout);
   if (!log) return log;
-  if (as_writer) complain_of_torn(log->recovery());
   const auto pin = log->find_pin(settings.name);
   if (!pin.has_value()) return pin.error();
   if (must_exist && !*pin)
@@ -64,11 +66,17 @@ Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_w
   return log;
 }
 
+bool lets_readers_pin(const PinSettings& settings) {
+  const auto storage = open_file_storage(settings.directory, /*create=*/false);
+  return storage && detail::accepts_reader_pins(**storage);
+}
+
 // While a writer runs, a pin is changed as a reader does it. If the log does not allow that, the
-// writer's lock is the error to show.
+// command waits for its turn, and the writer's lock is the error to show.
 struct PinChange {
   PinChange(const PinSettings& settings, bool must_exist)
-      : log(open_for_pin(settings, must_exist)) {
+      : log(open_for_pin(settings, must_exist, /*as_writer=*/true,
+                         lets_readers_pin(settings) ? OpenTimeout() : settings.open_timeout)) {
     if (log || log.error() != Errc::locked) return;
     writer_runs = log.error();
     log = open_for_pin(settings, must_exist, /*as_writer=*/false);
@@ -146,6 +154,7 @@ void add_set_pin(Command& command, bool must_exist) {
                  parse_duration_with_unit,
                  "Let retention ignore the pin if it is not moved for this long; 0 means never");
   add_time_kind(command, settings.by);
+  add_open_timeout(command, settings.open_timeout);
   add_dry_run(command, settings.dry_run);
   add_json(command, settings.json);
   add_key_file(command, settings.cipher);
@@ -185,7 +194,8 @@ void add_pin_commands(Command& varve) {
   Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
   pin.footer(
       "Only 'list' and --dry-run work on a replica.\n"
-      "While a writer is running, changes work only in a log that lets readers store pins.\n"
+      "While a writer is running, changes need --open-timeout, or a log that lets readers store "
+      "pins.\n"
       "For the readers of a replicated log, use 'varve cluster status' and 'remove-reader'.");
 
   Command& list = pin.add_command("list", "Print each pin with its offset and lag");
@@ -201,6 +211,7 @@ void add_pin_commands(Command& varve) {
   auto& removal = remove.state<PinSettings>();
   add_directory(remove, removal.directory);
   remove.argument("NAME", removal.name, "Name of the pin");
+  add_open_timeout(remove, removal.open_timeout);
   add_dry_run(remove, removal.dry_run);
   remove.on_run([&removal] { return remove_pin(removal); });
 }

@@ -1,6 +1,7 @@
 // varve salvage: makes a damaged log usable again, keeping copies of what was damaged.
 #include "varve/salvage.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 
@@ -41,8 +42,10 @@ Exit run(const SalvageCommand& command) {
   Output output;
   Result<SalvageReport> report = [&] {
     ProgressLine progress("salvaging");
-    return salvage(command.directory,
-                   [&](std::uint64_t done, std::uint64_t total) { progress.update(done, total); });
+    return salvage(
+        command.directory,
+        [&](std::uint64_t done, std::uint64_t total) { progress.update(done, total); },
+        command.open_timeout.value_or(std::chrono::milliseconds(0)));
   }();
   if (!report) return output.finish(fail(report.error()));
   print(*report, output);

@@ -65,10 +65,8 @@ Result<Offset> new_start(const Log& log, const TrimCommand& command) {
   return offset_to_change(log, *command.before, command.by, Change::trim);
 }
 
-// Opening refuses to write to a replica. Who only reads it is not told so, but by what asks others.
 Result<void> check_own(const Log& log) {
-  const Result<Offset> asked = log.read_barrier({});
-  if (asked || asked.error() != Errc::read_only) return {};
+  if (!is_replica(log)) return {};
   return Error(Errc::invalid_argument,
                "cannot trim a replicated log with this command; call Log::truncate_prefix in the "
                "process that runs the replica");
@@ -150,9 +148,8 @@ Exit run(const TrimCommand& command) {
   Options options = looking(command.cipher);
   options.reuse_segments = false;  // so that the records are erased before the command ends
   options.access = command.dry_run ? Access::read_only : Access::read_write;
-  Result<Log> log = Log::open(command.directory, options);
+  Result<Log> log = open_to_change(command.directory, options, command.open_timeout);
   if (!log) return fail_to_free(log.error());
-  if (!command.dry_run) complain_of_torn(log->recovery());
   if (const auto own = check_own(*log); !own) return fail(own.error());
   const Result<Offset> start = new_start(*log, command);
   if (!start) return fail(start.error());

@@ -112,9 +112,8 @@ Exit run(const TruncateCommand& command) {
     return fail(allowed.error());
   Options options = truncating(command.cipher);
   if (command.dry_run) options.access = Access::read_only;
-  Result<Log> log = Log::open(command.directory, std::move(options));
+  Result<Log> log = open_to_change(command.directory, std::move(options), command.open_timeout);
   if (!log) return fail_to_free(log.error());
-  if (!command.dry_run) complain_of_torn(log->recovery());
   const Result<OffsetRange> deleted = plan_truncation(*log, *command.from, command.by);
   if (!deleted) return fail(deleted.error());
   Result<void> done = announce_truncation(

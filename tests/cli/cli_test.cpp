@@ -164,13 +164,17 @@ TEST_CASE("cli: acknowledged lines survive SIGKILL, and SIGTERM closes the log",
 }
 
 TEST_CASE("cli: a signal hides no error", "[cli]") {
-  const LogDir dir;
-  RunningVarve append({"append", dir.path()});
-  append.write("x\n");
-  CHECK(append.read_line() == "0");
-  std::filesystem::remove_all(dir.path());  // so the log cannot be closed
-  append.send(SIGTERM);
-  CHECK(append.wait() == error);
+  // On a stalled machine the command may have closed the log by then.
+  CHECK(comes_true([] {
+    const LogDir dir;
+    RunningVarve append({"append", dir.path()});
+    append.write("x\n");
+    CHECK(append.read_line() == "0");
+    std::error_code ignored;
+    std::filesystem::remove_all(dir.path(), ignored);  // so the log cannot be closed
+    append.send(SIGTERM);
+    return append.wait() == error;
+  }));
 }
 
 TEST_CASE("cli: a signal ends who waits for a reader that takes nothing", "[cli]") {

@@ -12,6 +12,7 @@
 
 #include "command.hpp"
 #include "support/catch.hpp"
+#include "support/child.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/varve.hpp"
 
@@ -41,13 +42,12 @@ class LogDir {
 
   // The same by a process that is killed: opening must look at all of it.
   void fill_and_crash(int count) const {
-    RunningVarve append({"append", path()});
-    for (int i = 0; i < count; ++i) {
-      append.write("record " + std::to_string(i) + "\n");
-      CHECK(append.read_line() == std::to_string(i));
-    }
-    append.send(SIGKILL);
-    append.wait();
+    Child writer([&](const PipeEnd&, const PipeEnd&) {
+      varve::Log log = varve::Log::open(path()).value();
+      for (int i = 0; i < count; ++i) (void)log.append("record " + std::to_string(i)).value();
+      return ::raise(SIGKILL);
+    });
+    REQUIRE(writer.wait() == -SIGKILL);
   }
 
   // Damages one frame that holds the record at `offset`.

@@ -11,8 +11,7 @@
 #include "../common_flags.hpp"
 #include "../deletion.hpp"
 #include "../json.hpp"
-#include "../pin.hpp"
-#include "../segments.hpp"
+#include "../retention_plan.hpp"
 #include "../terminal.hpp"
 #include "varve/tier/stores.hpp"
 #ifdef VARVE_CLI_STREAM
@@ -37,6 +36,7 @@ struct ArchiveCommand {
   bool dry_run = false;
   bool roll = false;
   bool allow_gap = false;
+  OpenTimeout open_timeout{};
   std::shared_ptr<const Cipher> cipher{};
   bool json = false;
 };
@@ -119,28 +119,10 @@ Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& 
 
 // The log's start after push_log(): retention stops at the checkpoint and at the first pin.
 Result<Offset> start_after_push(const ArchiveCommand& command, const Log& log, Offset archived) {
-  Offset start = log.start_offset();
-  if (!command.keep_bytes) return start;
-  const auto pins = log.pins();
-  if (!pins) return pins.error();
-  const auto checkpoint = log.last_checkpoint();
-  if (!checkpoint.has_value()) return checkpoint.error();
-  Offset limit = *checkpoint ? std::min(archived, (*checkpoint)->info().offset) : archived;
-  for (const NamedPin& pin : *pins)
-    if (!has_expired(pin) && pin.name != command.pin) limit = std::min(limit, pin.offset);
-  const std::vector<SegmentInfo> segments = log.segments();
-  std::uint64_t kept = bytes_of(segments);
-  // Retention also counts the header of the segment that follows a sealed one. This is an upper
-  // bound with the frames of a roll, so that the estimate never understates the deletion.
-  constexpr std::uint64_t roll_bytes_max = 4096 + 256;
-  if (command.roll || (!segments.empty() && segments.back().sealed)) kept += roll_bytes_max;
-  for (const SegmentInfo& segment : segments) {
-    kept -= segment.bytes;
-    if (kept < std::max<std::uint64_t>(*command.keep_bytes, 1) || segment.offsets.end > limit)
-      break;
-    start = std::max(start, segment.offsets.end);
-  }
-  return start;
+  if (!command.keep_bytes) return log.start_offset();
+  return start_after_retention(
+      log, {.retention = {.bytes = std::max<std::uint64_t>(*command.keep_bytes, 1)}},
+      {.rolls = command.roll, .limit = archived, .moved_pin = command.pin});
 }
 
 Exit preview_archive_push(const ArchiveCommand& command, const Log& log) {
@@ -176,10 +158,9 @@ Exit run_archive_push(ArchiveCommand& command) {
   options.create = false;
   options.background = Background::manual;
   if ((command.roll || command.keep_bytes) && !command.dry_run) options.access = Access::read_write;
-  auto log = Log::open(command.directory, options);
+  auto log = open_to_change(command.directory, options, command.open_timeout);
   if (!log) return fail(log.error());
   if (const Exit lost = fail_if_lost(log->recovery()); lost != Exit::ok) return lost;
-  if (options.access == Access::read_write) complain_of_torn(log->recovery());
   if (command.keep_bytes)
     announce(command.dry_run,
              fmt::format("upload, then delete the archived segments of {} but keep at least {}",
@@ -399,6 +380,7 @@ void add_archive_commands(Command& varve) {
   push.flag("--allow-gap", settings.allow_gap,
             "Continue although records were deleted before they were archived");
   add_key_file(push, settings.cipher);
+  add_open_timeout(push, settings.open_timeout);
   add_dry_run(push, settings.dry_run);
   push.on_run([&settings] { return run_archive_push(settings); });
 

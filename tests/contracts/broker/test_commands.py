@@ -22,6 +22,7 @@ class TopicTrim(rows.Command):
         "going_back_uses_the_append_time_unless_told": "it does not go back",
         "point_before_the_data_is_refused": "a nightly trim may find nothing to delete",
         "reading_succeeds_on_a_read_only_mount": "it always writes",
+        "waits_for_another_writer": "it takes no lock; the broker is the only writer",
         **dict.fromkeys(["key_leaves_a_plain_log_plain", "encrypted_log_stays_encrypted",
                          "root_keeps_owner_and_mode"],
                         "it takes no key and opens no file; the broker does the work")}

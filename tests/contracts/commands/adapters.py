@@ -1,11 +1,13 @@
 """The commands on a log directory, as columns of the contract."""
 
 import datetime
+import fcntl
 import functools
 import json
 import os
 import re
 import shutil
+import struct
 import subprocess
 import tempfile
 import time
@@ -174,6 +176,19 @@ class OnLog(Command):
         found = {file.name: file.stat() for file in self.result.iterdir()}
         return {name: (s.st_uid, s.st_gid, s.st_mode & 0o7777) for name, s in found.items()}
 
+    def open_writer(self):
+        lock = (self.log / "LOCK").open("r+b")
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        return lock
+
+    def has_waiter(self):
+        # The queue is in locks on the directory; see docs/internals/core.md.
+        directory = os.open(self.log, os.O_RDONLY)
+        queue = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 1 << 60, 1 << 60, 0)
+        found = fcntl.fcntl(directory, fcntl.F_OFD_GETLK, queue)
+        os.close(directory)
+        return struct.unpack_from("h", found)[0] != fcntl.F_UNLCK
+
     def mount(self):
         if not self.owns_mounts:
             self.case.skipTest("this needs root")
@@ -229,6 +244,7 @@ class Restore(Truncate):
     not_applicable = {**NOT_NIGHTLY, **because("it needs room for a copy, and frees none",
                                                "deleting_succeeds_on_a_full_disk")}
     copies = True
+    takes_lock = False
     reading_flags = []
 
     def words(self, point):
@@ -281,6 +297,7 @@ class Salvage(OnLog):
 class Backup(OnLog):
     not_applicable = {**WHOLE_LOG, **NO_DELETION, **NO_KEY}
     copies = True
+    takes_lock = False
     reading_flags = []
 
     def words(self, point):
@@ -311,6 +328,21 @@ class Pin(OnLog):
     def fill_on_full_disk(self):
         self.mount()
         must(*self.words(0))  # moving it lets retention delete
+        fill_with_files(self.volume)
+
+
+class Configure(OnLog):
+    not_applicable = WHOLE_LOG
+
+    def words(self, point):
+        return "configure", self.log, "--retention-age", "1ms"
+
+    def promised(self, dry_run, offsets):
+        return [offset for offset in offsets if offset not in range_in(dry_run.stdout, "offsets")]
+
+    def fill_on_full_disk(self):
+        self.mount()
+        must("append", self.log, "--segment-bytes", "16KiB", text=("x" * 999 + "\n") * 100)
         fill_with_files(self.volume)
 
 
@@ -352,6 +384,7 @@ class ArchiveRestore(OnLog):
                   "time_has_the_refusals_of_its_offset")}
     copies = True
     takes_time = False
+    takes_lock = False
     reading_flags = []
 
     def push(self, *flags):
@@ -375,5 +408,5 @@ class ArchiveRestore(OnLog):
         return "archive", "restore", (self.volume / "store").as_uri(), self.target, "--from", point
 
 
-ON_A_LOG = [Append, Trim, Truncate, Compact, Salvage, Backup, Restore, Pin]
+ON_A_LOG = [Append, Trim, Truncate, Compact, Salvage, Backup, Restore, Pin, Configure]
 ON_AN_ARCHIVE = [ArchivePush, ArchiveRestore]

@@ -2,9 +2,11 @@
 
 import datetime
 import re
+import threading
 
 RECORDS = 6
 MIDDLE = 3
+LOCKED = 5  # the exit status
 LONG_AGO = "2001-01-01T00:00:00Z"
 FAR_AHEAD = "2200-01-01T00:00:00Z"
 
@@ -21,6 +23,7 @@ class Command:
     goes_back = False  # it keeps the records before its point, and not those from it on
     copies = False  # its result is a new log
     takes_time = True
+    takes_lock = True  # otherwise it works beside a writer
 
     def __init__(self, case):
         self.case = case
@@ -78,6 +81,14 @@ class Command:
 
     def access(self):
         """The (user, group, mode) of each file of the log that the command has left, by name."""
+        raise NotImplementedError
+
+    def open_writer(self):
+        """Takes the writer's lock. Returns the file whose closing releases it."""
+        raise NotImplementedError
+
+    def has_waiter(self):
+        """Whether a writer waits for that lock."""
         raise NotImplementedError
 
     def fill_on_full_disk(self):
@@ -234,7 +245,29 @@ def reading_succeeds_on_a_read_only_mount(case, command):
     _done(case, command.run(None, *flags))
 
 
+def waits_for_another_writer(case, command):
+    command.fill()
+    with command.open_writer() as writer:
+        if not command.takes_lock:
+            _done(case, command.run())
+            return
+        for flags in [], ["--open-timeout", "20ms"]:
+            refused = command.run(None, *flags)
+            case.assertEqual(refused.returncode, LOCKED, refused.stderr)
+        results = []
+        waiter = threading.Thread(
+            target=lambda: results.append(command.run(None, "--open-timeout", "10min")))
+        waiter.start()
+        while not command.has_waiter():
+            waiter.join(0.005)
+            case.assertEqual(results, [])
+        writer.close()
+    waiter.join()
+    _done(case, results[0])
+
+
 SITUATIONS = [
+    waits_for_another_writer,
     plan_is_what_happens,
     plan_counts_records_if_it_says_records,
     plan_says_when_it_splits_a_batch,
