@@ -207,7 +207,8 @@ class VARVE_EXPORT Log {
 
   // A cursor that reads `from` first, or with ReadOptions::newest_first the record before it. Never
   // fails by itself: the first read does, if `from` is out of range. Waits up to 3 s for the sync of
-  // records in its range that append(), end_offset() or high_watermark() have already counted.
+  // records in its range that append(), end_offset() or high_watermark() have already counted. If
+  // that takes longer, reads return Errc::timed_out where they would end without those records.
   Reader reader(Offset from, ReadOptions options = {}) const;
 
   // Named readers, which resume at the position that Reader::commit stored. Details and errors:

@@ -56,7 +56,8 @@ class VARVE_EXPORT Reader {
   // Errc::offset_out_of_range: the log no longer (or never) holds next_offset(), or
   // Log::truncate_suffix removed records below it; then the error repeats until seek().
   // Errc::unsupported_format: what comes next is compressed by a codec that is not among
-  // Options::codecs; the Reader stays before it. Errc::closed: see above.
+  // Options::codecs; the Reader stays before it. Errc::closed: see above. Errc::timed_out: see
+  // Log::reader; wait() and read again.
   Result<std::optional<RecordView>> next() &;
   Result<std::optional<RecordView>> next() && = delete;  // the record would go with the Reader
 

@@ -8,6 +8,7 @@
 #include "c/until.hpp"
 #include "cursor.hpp"
 #include "module.hpp"
+#include "varve/detail/base/log_handle.hpp"
 
 namespace varve::inline v0::python {
 namespace {
@@ -26,7 +27,9 @@ Ref read_from(PyObject* reader_class, const SharedLog& log, PyObject* start, PyO
   const ReadOptions options{to_optional_offset(until, "until"), visible, newest_first};
   if (from) c::check_until(*from, "start", options).value();
   Reader reader = without_gil([&] {
-    const auto edge = [&] { return newest_first ? log->end_offset() : log->start_offset(); };
+    const auto edge = [&] {
+      return newest_first ? detail::appended_end(*log) : log->start_offset();
+    };
     return log->reader(from ? *from : edge(), options);
   });
   return make_reader(reader_class, log, std::move(reader), {visible, follows, false, newest_first});

@@ -63,8 +63,9 @@ class Reader(_native.Cursor):
 
         Raises Code.CORRUPT (a named reader must seek to continue), Code.OFFSET_OUT_OF_RANGE (seek
         to continue), Code.UNSUPPORTED_FORMAT (a codec or key is missing), Code.CLOSED (the reader
-        is closed, or has read all of a closed log), Code.FAILED (no more records can come) or
-        OSError.
+        is closed, or has read all of a closed log), Code.FAILED (no more records can come),
+        Code.TIMED_OUT (a record that you had counted before opening the reader has waited for its
+        sync for 3 s; call again) or OSError.
         """
         return _native.reader_poll(self, timeout)
 

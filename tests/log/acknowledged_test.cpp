@@ -117,6 +117,33 @@ TEST_CASE("reader: a new one reaches the end that its caller has learnt", "[log]
   CHECK(log.durable_offset() >= Offset{2});
 }
 
+TEST_CASE("reader: a scan that a slow sync would shorten fails, and can be continued",
+          "[log][acknowledged]") {
+  const bool newest_first = GENERATE(false, true);
+  Queue queue;
+  Log& log = queue.writer;
+  std::promise<void> syncs;
+  std::promise<void> resume;
+  before_sync(*queue.disk, [&, resumed = resume.get_future().share()] {
+    syncs.set_value();
+    resumed.wait();
+  });
+  auto appended =
+      std::async(std::launch::async, [&] { return log.append("second", {.ack = Ack::disk}); });
+  syncs.get_future().wait();
+  const Offset end = log.end_offset();
+  Reader reader = log.reader(newest_first ? end : Offset{1}, {.newest_first = newest_first});
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    CHECK_FALSE(reader.advance());
+    CHECK((!reader.status() && reader.status().error() == Errc::timed_out));
+  }
+  resume.set_value();
+  REQUIRE(appended.get());
+  CHECK(reader.wait(1h).value());
+  REQUIRE(reader.advance());
+  CHECK(reader.record().offset == Offset{1});
+}
+
 TEST_CASE("reader: conditional appends lose no update of other threads", "[log][acknowledged]") {
   const TempDir dir;
   Log log = Log::open(dir.path() / "counter").value();

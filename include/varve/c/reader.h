@@ -64,8 +64,9 @@ void varve_reader_close(varve_reader* reader);
  * returns VARVE_END. A later call returns what has been appended since.
  *
  * Errors: CORRUPT (a named reader stays before the damage until you seek; any other continues after
- * it), OFFSET_OUT_OF_RANGE (seek to continue), UNSUPPORTED_FORMAT, an errno. Once every record has
- * been read and no more can come: CLOSED, or FAILED unless `timeout_ms` is 0. If the end of a
+ * it), OFFSET_OUT_OF_RANGE (seek to continue), UNSUPPORTED_FORMAT, TIMED_OUT (a record that
+ * you had counted before opening the reader has waited for its sync for 3 s; call again), an errno.
+ * Once every record has been read and no more can come: CLOSED, or FAILED unless `timeout_ms` is 0. If the end of a
  * read-only log is lost, a reader without a name gets CORRUPT once and then FAILED. */
 int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
 

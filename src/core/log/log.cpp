@@ -173,14 +173,16 @@ void Log::close_idle_files() noexcept {
 Reader Log::reader(Offset from, ReadOptions options) const {
   impl_->show_queued();
   const detail::LogCore& core = *impl_->core;
+  Offset unsynced_end;
   if (options.visible == Visible::acknowledged && !core.replicated && impl_->here()) {
     const Offset first = options.newest_first ? Offset{0} : from;
     const Offset end = std::min({options.newest_first ? from : options.until.value_or(offset_max),
                                  Offset{impl_->told_end.load()}, Offset{core.marks.end.load()}});
-    // The reader reports a failed or closed log. A callback may run inside that very sync.
-    if (first < end && !impl_->in_callback()) (void)detail::await_acknowledged(*this, end - 1);
+    if (first < end && !detail::await_acknowledged(*this, end - 1)) unsynced_end = end;
   }
-  return impl_->reader(from, options);
+  Reader created = impl_->reader(from, options);
+  created.impl_->unsynced_end_ = unsynced_end.value;
+  return created;
 }
 
 Reader Log::Impl::reader(Offset from, const ReadOptions& options, bool ignores_close) const {
@@ -269,11 +271,14 @@ Offset Log::start_offset() const noexcept {
   return {impl_->core->marks.start.load(std::memory_order_acquire)};
 }
 
-Offset Log::end_offset() const noexcept {
-  impl_->show_queued();
-  detail::refresh(*impl_->core);
-  return impl_->tell({impl_->core->visible_end(Visible::appended)});
+Offset detail::appended_end(const Log& log) noexcept {
+  LogImpl& impl = LogAccess::impl(log);
+  impl.show_queued();
+  refresh(*impl.core);
+  return {impl.core->visible_end(Visible::appended)};
 }
+
+Offset Log::end_offset() const noexcept { return impl_->tell(detail::appended_end(*this)); }
 
 Offset Log::durable_offset() const noexcept {
   detail::refresh(*impl_->core);

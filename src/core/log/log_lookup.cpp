@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "log/log_impl.hpp"
+#include "read/reader_impl.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -206,8 +207,7 @@ Result<void> await_acknowledged(const Log& log, Offset offset) {
   // With Background::manual, nobody else may sync what append_async() has queued.
   auto synced = core.refresher ? log.wait(offset, patience) : log.wait(offset, Ack::disk, patience);
   if (synced || synced.error() != Errc::timed_out) return synced;
-  return Error(Errc::timed_out, "the append of offset " + std::to_string(offset.value) +
-                                    " still waits for its sync");
+  return unsynced_error(offset);
 }
 
 }  // namespace detail

@@ -124,6 +124,13 @@ bool Reader::Impl::note_end_of_scan() noexcept {
   return has_moved && !core_->refresher;
 }
 
+// A scan that ends at `visible_end` must not hide records that its caller knows to exist.
+Result<void> Reader::Impl::check_complete(std::uint64_t visible_end) const {
+  if (visible_end >= unsynced_end_ || visible_end >= core_->marks.end.load()) return {};
+  if (core_->failure.happened()) return core_->failure.answer();
+  return detail::unsynced_error({visible_end});
+}
+
 // Updates what is visible, and the list of segments with it. Returns whether next() can be read.
 Result<bool> Reader::Impl::see() {
   const bool over = is_over();
@@ -303,6 +310,7 @@ auto Reader::Impl::read_once(Advance advance) -> decltype(advance()) {
     if (cursor_.at_limit()) {
       VARVE_TRY(cursor_.check_frame());
       VARVE_TRY_ASSIGN(const bool more, see());
+      if (!more && !backward_) VARVE_TRY(check_complete(next()));
       if (!more) return moved;
     }
     if (!cursor_.positioned()) VARVE_TRY(enter_segment());

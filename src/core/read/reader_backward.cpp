@@ -125,6 +125,7 @@ Result<void> Reader::Impl::see_top() {
   if (back.top < end || (back.top == end && !is_damaged)) refreshed = {};
   if (!refreshed && !is_damaged) return refreshed;
   if (over && back.top > end) return Errc::closed;  // the newest records are unknown
+  if (back.top > end) VARVE_TRY(check_complete(end));
   back.top = std::min(back.top, std::max(end, core_->marks.start.load(std::memory_order_acquire)));
   back.is_visible = true;
   return refreshed;

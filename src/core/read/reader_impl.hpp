@@ -18,6 +18,11 @@
 namespace varve::inline v0 {
 
 namespace detail {
+inline Error unsynced_error(Offset offset) {
+  return {Errc::timed_out, "the append of offset " + std::to_string(offset.value) +
+                               " still waits for its sync; read again"};
+}
+
 // What a Reader has only if it has a name.
 struct ReaderName {
   ReaderName() = default;
@@ -71,7 +76,9 @@ struct Reader::Impl {
   Error refusal() const { return core_->here() ? Error(Errc::closed) : detail::inherited_error(); }
   // Whether the last error repeats, however long the reader waits. One without a name has moved
   // past damage.
-  bool is_stuck() const noexcept { return error_ && (name_ || *error_ != Errc::corrupt); }
+  bool is_stuck() const noexcept {
+    return error_ && *error_ != Errc::timed_out && (name_ || *error_ != Errc::corrupt);
+  }
 
   std::uint64_t next() const noexcept { return cursor_.frame().next; }
   bool at_until() const noexcept { return options_.until && next() >= options_.until->value; }
@@ -122,6 +129,7 @@ struct Reader::Impl {
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below next(); an error until seek()
   bool end_reported_ = false;                    // see error_at_end()
+  std::uint64_t unsynced_end_ = 0;  // that its caller knows, and Log::reader has awaited in vain
   std::vector<std::shared_ptr<const detail::SegmentFile>> kept_files_{};  // by keep_batch()
 
  private:
@@ -133,6 +141,7 @@ struct Reader::Impl {
   Result<bool> see();
   bool is_over() const noexcept;
   bool note_end_of_scan() noexcept;
+  Result<void> check_complete(std::uint64_t visible_end) const;
   Error error_at_end(const Error& error);
   Result<void> enter_segment();
   Result<void> open_segment();

@@ -24,6 +24,9 @@ VARVE_EXPORT Result<void> check_open(const Log& log);
 // returns what the log had, and never Errc::closed for that reason.
 VARVE_EXPORT Reader reader_ignoring_close(const Log& log, Offset from, const ReadOptions& options);
 
+// Log::end_offset for a caller that keeps it to itself, so that no new reader waits for it.
+VARVE_EXPORT Offset appended_end(const Log& log) noexcept;
+
 // Reader::wait without a reader. Unlike Log::reader, it never waits beyond `timeout`.
 VARVE_EXPORT Result<bool> wait_to_read(const Log& log, Offset from, const ReadOptions& options,
                                        std::chrono::milliseconds timeout);
