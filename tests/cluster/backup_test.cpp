@@ -11,6 +11,8 @@
 #include "stream/backup/backup_messages.hpp"
 #include "stream/backup/file_outline.hpp"
 #include "stream/backup/partition_copy.hpp"
+#include "stream/base/executor.hpp"
+#include "stream/client/checked_fetch.hpp"
 #include "stream/node/node_service.hpp"
 #include "varve/cluster/restore.hpp"
 #include "varve/memory_storage.hpp"
@@ -279,6 +281,59 @@ TEST_CASE("backup: a cluster loses a leader meanwhile, and is restored at other 
   CHECK(all_values(restored[2], "t") == numbered(0, 20));
   CHECK(restored[2].topics()->back().config.at("write.quorum") == "2");
   CHECK(restored.service(2).ask(stream::ListOffset{{"t", 0}}).leader_epoch > epoch + 100);
+}
+
+TEST_CASE("backup: a reader notices replaced records after any number of restores") {
+  const bool is_running = GENERATE(true, false);
+  const bool has_same_source = GENERATE(true, false);
+  CAPTURE(is_running, has_same_source);
+  const test::TempDir root;
+  const auto clock = std::make_shared<stream::TestClock>();
+  clock->advance(std::chrono::years(4));
+  struct Single final : stream::ServiceCalls {
+    stream::Service& service() override { return *broker.value().service(); }
+    std::optional<stream::Broker> broker;
+  } at;
+  std::string directory;
+  const auto open = [&](const std::string& name) {
+    clock->advance(1min);
+    stream::BrokerOptions options;
+    options.environment = clock;
+    at.broker.emplace(stream::Broker::open(root.path() / (directory = name), options).value());
+  };
+  const auto back_up = [&](const std::string& to) {
+    if (is_running) stream::backup(*at.broker, root.path() / to, {.time_percent = 100}).value();
+    at.broker.reset();
+    if (!is_running)
+      stream::backup_stopped_broker(root.path() / directory, root.path() / to).value();
+  };
+  const auto restore = [&](const std::string& from, const std::string& to) {
+    at.broker.reset();
+    stream::restore_broker(root.path() / from, root.path() / to).value();
+    open(to);
+    at.produce(stream::batch_of(Strings(3, to))).status.result().value();
+  };
+  const auto fetch = [&](std::int64_t offset, std::int32_t epoch) {
+    return stream::wait_for<std::vector<stream::CheckedFetch>>([&](const auto& done) {
+             stream::fetch_checked(at.service(), {{{{"t", 0}, offset}}}, {epoch}, done);
+           })
+        .front();
+  };
+  open("original");
+  at.create("t", 1);
+  at.produce(stream::batch_of({"kept"})).status.result().value();
+  back_up("first");
+  open("original");
+  at.produce(stream::batch_of({"lost"})).status.result().value();
+  const std::int32_t original = fetch(2, stream::unknown_epoch).epoch;
+  restore("first", "once");
+  const std::int32_t once = fetch(3, stream::unknown_epoch).epoch;
+  back_up("second");
+  restore(has_same_source ? "first" : "second", "twice");
+
+  CHECK(fetch(1, original).fetched.status.ok());
+  CHECK(fetch(2, original).lost_from == 1);
+  CHECK(fetch(3, once).lost_from.value_or(-1) == (has_same_source ? 1 : -1));
 }
 
 TEST_CASE("backup: it keeps what it has copied across restarts and new cuts") {

@@ -191,9 +191,14 @@ TEST_CASE("write caching: it needs a write quorum of most replicas") {
 }
 
 TEST_CASE("write caching: a mark keeps its format, and a partial or unknown one means a loss") {
-  std::ifstream golden(test::tests_dir / "stream/golden/cache_mark_v1.txt");
+  const int version = GENERATE(1, 2);
+  std::ifstream golden(test::tests_dir /
+                       ("stream/golden/cache_mark_v" + std::to_string(version) + ".txt"));
   const std::string stored(std::istreambuf_iterator<char>(golden), {});
-  CHECK(CacheMark::decode(stored) == CacheMark{12, "boot 5f0c", {{17, 42}}});
+  CacheMark mark{12, "boot 5f0c", {{{1, 17}, {2, 42}}}};
+  if (version == 2) mark.epochs.starts = {{1, 17}, {32'000'000, 42}, {32'000'001, 42}};
+  CHECK(CacheMark::decode(stored) == mark);
+  CHECK(CacheMark::decode("2 0,17@9,42@8 synced\n").state == "lost");
   for (std::size_t size = 0; size < stored.size(); ++size)
     CHECK(CacheMark::decode(stored.substr(0, size)).state == "lost");
   CHECK(CacheMark::decode("2 0 synced\n").state == "lost");

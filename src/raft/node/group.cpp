@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "common/clock_epoch.hpp"
 #include "net/insist.hpp"
 #include "raft/consensus/prefetch.hpp"
 #include "varve/detail/base/clock.hpp"
@@ -190,21 +191,19 @@ void Group::keep(std::function<void()> work, std::function<void()> done) {
   writes_->run(job_of(std::move(work), timed), /*urgent=*/true);
 }
 
-// Seconds since 2026. A clock that is absurdly far ahead would use up all floors, so it gives none.
 std::uint64_t Group::term_floor() {
   using namespace std::chrono;
   if (!core_.shared->clock_epochs) return 0;
   detail::ClockReading now = detail::read_system_clock();
   if (const std::int64_t agreed_ms = core_.shared->boot_ms; agreed_ms != 0) now.boot_ms = agreed_ms;
   const Timestamp date{milliseconds(now.wall_ms())};
-  const auto seconds_since = [&](Timestamp then) {
-    return then < date ? static_cast<std::uint64_t>((date - then) / seconds(1)) : 0;
-  };
-  const std::uint64_t floor = seconds_since(sys_days(year(2026) / 1 / 1));
+  const auto floor = common::clock_epoch(date);
   // An imported log's terms can be far ahead of that. They rise by the time that it stood still.
-  if (floor < opened_term_ && floors_first_term() && last_append_ > Timestamp())
-    return opened_term_ + seconds_since(last_append_);
-  return floor <= clock_term_max ? floor : 0;
+  if (floor && *floor < opened_term_ && floors_first_term() && last_append_ > Timestamp()) {
+    const auto still = std::max(date, last_append_) - last_append_;
+    return opened_term_ + static_cast<std::uint64_t>(still / seconds(1));
+  }
+  return floor.value_or(0);
 }
 
 // The repair of known damage advances with each step, and must not wait for the other logs.

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/clock_epoch.hpp"
 #include "common/one_of.hpp"
 #include "raft/protocol/archive.hpp"
 #include "raft/protocol/forwarding.hpp"
@@ -22,8 +23,8 @@ enum class MemberRole : std::uint8_t { standby = 0, voter = 1, spare = 2 };  // 
 // An epoch has 32 bits, so no term has more.
 inline constexpr std::uint64_t term_max = 0xFFFFFFFF;
 
-// The highest term that a replica takes from the clock. Kafka's epochs have 31 bits.
-inline constexpr std::uint64_t clock_term_max = 1u << 30;
+// The highest term that a replica takes from the clock.
+inline constexpr std::uint64_t clock_term_max = common::clock_epoch_max;
 
 // More elections than a replica can have missed: weeks of nothing else.
 inline constexpr std::uint64_t missed_terms_max = 1u << 24;

@@ -74,7 +74,7 @@ struct BackupAnswer {
   std::vector<BackupPartition> partitions{};
   std::vector<std::string> files{};
   // Shorter than backup_chunk_bytes only at the end of a file. After `prepare_archived`: the key of
-  // the object.
+  // the object. After `hold`: a CacheMark with a single broker's leader epochs, if it has any.
   std::string chunk{};
 
   void fields(auto& io) { io(token, partitions, files, chunk); }

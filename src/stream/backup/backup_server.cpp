@@ -7,6 +7,7 @@
 
 #include "stream/backup/broker_directory.hpp"
 #include "stream/base/disk_budget.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -179,7 +180,8 @@ Result<BackupAnswer> BackupServer::lease(const BackupStep& step,
   session->leases[step.partition.id] = {partition};
   const BackupPartition held{step.partition.id,   step.partition.topic_id, view.local_start,
                              view.high_watermark, view.leader_epoch,       hold.token};
-  return BackupAnswer{as_offset(view.start).value, {held}};
+  const std::string mark = view.epochs ? CacheMark{.epochs = *view.epochs}.encode() : "";
+  return BackupAnswer{as_offset(view.start).value, {held}, {}, mark};
 }
 
 bool BackupServer::has_yielded(const BackupStep& step) {

@@ -1,6 +1,7 @@
 #include "stream/backup/backup_target.hpp"
 
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
@@ -96,8 +97,15 @@ Result<void> BackupTarget::add_producers(const std::string& folder, std::string_
   return store_small_file(directory_ / producer_files / folder, snapshot, file_mode_);
 }
 
+Result<void> BackupTarget::add_epochs(const std::string& folder, const EpochHistory& epochs) {
+  if (epochs.starts.empty()) return {};
+  return store_small_file(directory_ / cache_mark_files / folder,
+                          CacheMark{.epochs = epochs}.encode(), file_mode_);
+}
+
 Result<void> BackupTarget::remove(const std::string& folder) {
   VARVE_TRY(volume_->remove(folder));
+  VARVE_TRY(remove_cache_mark(*volume_, folder));
   return remove_producer_snapshot(*volume_, folder);
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "stream/backup/broker_directory.hpp"
+#include "stream/partition/epoch_history.hpp"
 #include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
@@ -26,6 +27,8 @@ class BackupTarget {
   // Returns an empty folder.
   Result<std::shared_ptr<StorageBackend>> add(const std::string& folder);
   Result<void> add_producers(const std::string& folder, std::string_view snapshot);
+  // Readers from before an earlier restore need them to see what that has replaced.
+  Result<void> add_epochs(const std::string& folder, const EpochHistory& epochs);
   Result<void> remove(const std::string& folder);
   // Deletes all logs but `folders` first.
   Result<void> commit(const char* stamp, const std::set<std::string>& folders);

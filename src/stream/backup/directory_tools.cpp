@@ -4,6 +4,7 @@
 #include "stream/backup/backup_contents.hpp"
 #include "stream/backup/backup_target.hpp"
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
@@ -85,6 +86,8 @@ Result<std::uint64_t> restore_folder(Volume& from, const std::string& folder,
   // Without it, the broker reads the producers' state from the log.
   if (const auto producers = read_producer_snapshot(from, folder))
     VARVE_TRY(target.add_producers(folder, *producers));
+  VARVE_TRY_ASSIGN(const CacheMark mark, read_cache_mark(from, folder));
+  VARVE_TRY(target.add_epochs(folder, mark.epochs));
   if (counts_as_empty_log(from.describe(), folder)) return std::uint64_t{0};
   const auto source = from.open(folder, false);
   const auto copied =

@@ -10,6 +10,7 @@
 #include "stream/backup/backup_target.hpp"
 #include "stream/backup/log_download.hpp"
 #include "stream/partition/partition.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
 
@@ -149,6 +150,7 @@ class BackupAttempt {
         continue;
       }
       held.push_back(answers[i]->partitions.front());
+      epochs_[folder_of(held.back())] = CacheMark::decode(answers[i]->chunk).epochs;
       const Offset start{answers[i]->token};
       if (start < as_offset(held.back().start))
         archive_starts_.try_emplace(folder_of(held.back()), start);
@@ -195,6 +197,7 @@ class BackupAttempt {
       VARVE_TRY(log.install(local));
     }
     sizes_[folder] = local.bytes;
+    VARVE_TRY(target_.add_epochs(folder, epochs_[folder]));
     // An empty snapshot shows that the folder must exist. The state is replayed from the log.
     return target_.add_producers(folder, ProducerState().encode(0));
   }
@@ -239,6 +242,7 @@ class BackupAttempt {
   std::vector<BackupPartition> cut_;
   std::map<std::string, Offset> archive_starts_;  // by folder, if below the start of the log
   std::map<std::string, LogPart> tiered_;         // the local logs of those
+  std::map<std::string, EpochHistory> epochs_;
   std::set<Uuid> deleted_;
   std::map<std::string, std::uint64_t> sizes_;
 };

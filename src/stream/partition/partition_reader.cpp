@@ -333,7 +333,10 @@ OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
         {}, std::max(view.high_watermark, as_number(view.log->core().high_watermark())), -1, epoch};
   if (epoch == view.leader_epoch) return {{}, view.high_watermark, -1, epoch};
   if (epoch < 0 || epoch > view.leader_epoch || !view.log) return {};
-  if (view.epochs) return {{}, view.epochs->starts[static_cast<std::size_t>(epoch)], -1, epoch};
+  if (view.epochs) {
+    const auto [last, end] = view.epochs->end_of(epoch);
+    return {{}, end, -1, last};
+  }
   OffsetResult found{{}, view.local_start, -1, epoch};
   for (std::int64_t limit = view.high_watermark; found.offset < limit;) {
     const std::int64_t middle = found.offset + (limit - found.offset) / 2;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/clock_epoch.hpp"
 #include "stream/partition/side_files.hpp"
 #include "stream/partition/time_index_file.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -14,7 +15,8 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr SideFiles cache_marks{"_cached"};
+constexpr SideFiles cache_marks{cache_mark_files};
+constexpr std::int32_t stored_epoch_max = INT32_MAX - (1 << 20);  // later ones must not overflow
 
 // Beyond flush.ms. It bounds the syncs that the marks of a partition with little traffic cost.
 constexpr Millis idle_margin{3000};
@@ -29,8 +31,14 @@ void warn_of_mark(Context& context, const std::string& folder, const Error& erro
 
 std::string CacheMark::encode() const {
   std::string numbers = std::to_string(lost_epoch);
-  for (const std::int64_t start : epochs.starts) numbers += fmt::format(",{}", start);
-  return fmt::format("1 {} {}\n", numbers, state);
+  int version = 1;
+  for (std::int32_t previous = 0; const auto& [epoch, offset] : epochs.starts) {
+    numbers += fmt::format(",{}", offset);
+    if (epoch - 1 == std::exchange(previous, epoch)) continue;
+    numbers += fmt::format("@{}", epoch);
+    version = 2;
+  }
+  return fmt::format("{} {} {}\n", version, numbers, state);
 }
 
 CacheMark CacheMark::decode(std::string_view stored) {
@@ -38,28 +46,40 @@ CacheMark CacheMark::decode(std::string_view stored) {
   if (const std::size_t space = stored.find(' ', 2); space != std::string_view::npos) {
     const char* const end = stored.data() + space;
     const char* next = std::from_chars(stored.data() + 2, end, mark.lost_epoch).ptr;
-    while (*next == ',')
-      next = std::from_chars(next + 1, end, mark.epochs.starts.emplace_back()).ptr;
+    while (*next == ',' && mark.epochs.current() < stored_epoch_max) {
+      std::int64_t offset = 0;
+      std::int32_t epoch = 0;
+      next = std::from_chars(next + 1, end, offset).ptr;
+      if (*next == '@') next = std::from_chars(next + 1, end, epoch).ptr;
+      mark.epochs.begin(offset, std::min(epoch, stored_epoch_max));
+    }
     mark.state = stored.substr(space + 1, stored.size() - space - 2);
   }
-  const bool is_valid = mark.encode() == stored && std::ranges::is_sorted(mark.epochs.starts);
+  const bool is_valid =
+      mark.encode() == stored &&
+      std::ranges::is_sorted(mark.epochs.starts, {}, &EpochHistory::Start::offset);
   return is_valid ? mark : CacheMark{0, std::string(lost)};
+}
+
+Result<CacheMark> read_cache_mark(Volume& volume, const std::string& folder) {
+  const auto stored = cache_marks.read(volume, folder);
+  if (stored) return CacheMark::decode(*stored);
+  if (detail::is_missing(stored.error())) return CacheMark();
+  return stored.error();
 }
 
 Result<void> remove_cache_mark(Volume& volume, const std::string& folder) {
   return cache_marks.remove(volume, folder);
 }
 
-// find_epochs() moves the start back to the log's end.
+// find_epochs() moves the start back to the log's end. The copy does not know the epochs that were
+// used after it was taken, so the clock gives one above them.
 void begin_epoch_at_opening(Context& context, const std::string& folder) {
-  const auto stored = cache_marks.read(*context.volume, folder);
-  if (!stored && !detail::is_missing(stored.error()))
-    return warn_of_mark(context, folder, stored.error());
-  CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
-  std::vector<std::int64_t>& starts = mark.epochs.starts;
-  if (!starts.empty() && starts.back() == INT64_MAX) return;
-  starts.push_back(INT64_MAX);
-  if (const auto marked = cache_marks.store(*context.volume, folder, mark.encode()); !marked)
+  auto mark = read_cache_mark(*context.volume, folder);
+  if (!mark) return warn_of_mark(context, folder, mark.error());
+  const auto by_clock = common::clock_epoch(context.options.environment->now());
+  mark->epochs.begin(INT64_MAX, static_cast<std::int32_t>(by_clock.value_or(0)));
+  if (const auto marked = cache_marks.store(*context.volume, folder, mark->encode()); !marked)
     warn_of_mark(context, folder, marked.error());
 }
 
@@ -71,14 +91,12 @@ std::string WriteCache::caching_state() const {
 Result<void> WriteCache::before_open(const std::optional<FlushLimits>& limits) {
   window_ = UnsyncedWindow(limits.value_or(FlushLimits()));
   idle_time_ = idle_margin + std::min(limits.value_or(FlushLimits()).delay, flush_delay_max);
-  const auto stored = cache_marks.read(*context_.volume, folder_);
-  if (!stored && !detail::is_missing(stored.error())) return stored.error();
-  const CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
+  VARVE_TRY_ASSIGN(const CacheMark mark, read_cache_mark(*context_.volume, folder_));
   is_enabled_ = limits.has_value();
   may_be_marked_ = mark.state != CacheMark::synced;
   if (may_be_marked_ && (mark.state == CacheMark::lost || mark.state != caching_state()))
     is_lost_ = true;
-  has_cached_ = is_enabled_ || is_lost_ || stored.has_value();
+  has_cached_ = is_enabled_ || is_lost_ || mark != CacheMark();
   lost_epoch_ = mark.lost_epoch;
   epochs_ = mark.epochs;
   // It may describe lost records, whose offsets will be used again.
@@ -152,13 +170,13 @@ void WriteCache::review_at(Clock::time_point when) {
 EpochHistory WriteCache::find_epochs(std::int64_t end, bool was_longer) {
   const EpochHistory stored = epochs_;
   epochs_.truncate(end);
-  if (was_longer && !is_lost_ && epochs_ == stored) epochs_.starts.push_back(end);
+  if (was_longer && !is_lost_ && epochs_ == stored) epochs_.begin(end);
   if (epochs_ != stored) {
     may_be_marked_ = true;
     update_mark();
   }
   EpochHistory found = epochs_;
-  if (is_lost_) found.starts.push_back(end);
+  if (is_lost_) found.begin(end);
   return found;
 }
 

@@ -14,7 +14,9 @@
 
 namespace varve::inline v0::stream {
 
-// A partition's file in `_cached`. The default stands for a missing file.
+inline constexpr const char* cache_mark_files = "_cached";
+
+// A partition's file in that folder. The default stands for a missing file.
 struct VARVE_EXPORT CacheMark {
   static constexpr std::string_view synced = "synced";
   static constexpr std::string_view lost = "lost";
@@ -29,6 +31,7 @@ struct VARVE_EXPORT CacheMark {
   friend bool operator==(const CacheMark&, const CacheMark&) = default;
 };
 
+Result<CacheMark> read_cache_mark(Volume& volume, const std::string& folder);
 Result<void> remove_cache_mark(Volume& volume, const std::string& folder);
 
 // For a single node's partition that is not open, and may have become shorter: its next opening
