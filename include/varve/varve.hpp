@@ -17,6 +17,7 @@
 #include "varve/inspect.hpp"
 #include "varve/join.hpp"
 #include "varve/journal.hpp"
+#include "varve/key_index.hpp"
 #include "varve/log.hpp"
 #include "varve/log_store.hpp"
 #include "varve/logger.hpp"

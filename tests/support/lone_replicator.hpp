@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -41,6 +42,13 @@ class LoneReplicator final : public Replicator {
     return OffsetRange{begin, log_->end().offset};
   }
 
+  void append_if(const ReplicaEntry& batch, const AppendOptions& options,
+                 const SubmitHandler& done) override {
+    if (!conditions) return Replicator::append_if(batch, options, done);
+    const auto held = conditions(options);
+    done(held ? append(batch, options.ack.value_or(Ack::quorum)) : held.error());
+  }
+
   Result<Offset> read_barrier(std::chrono::milliseconds) override { return log_->end().offset; }
   Replication status() const override {
     Replication now;
@@ -59,6 +67,7 @@ class LoneReplicator final : public Replicator {
   bool agrees = true;              // whether what is appended is agreed on at once
   bool compacts = false;
   bool checkpoints = true;
+  std::function<Result<void>(const AppendOptions&)> conditions{};  // checks them; empty: it cannot
   Epoch epoch{1};
   int starts = 0;
   int stops = 0;

@@ -1,6 +1,8 @@
 # Log, which composes the other folders.
 target_sources(
   varve PRIVATE
+  key_index.cpp
+  key_scanner.cpp
   log.cpp
   log_append.cpp
   log_checkpoint.cpp
