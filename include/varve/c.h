@@ -23,6 +23,7 @@
 #include "c/callbacks.h"
 #include "c/checkpoint.h"
 #include "c/embedding.h"
+#include "c/key_index.h"
 #include "c/log.h"
 #include "c/log_store.h"
 #include "c/metrics.h"

@@ -20,7 +20,7 @@ add_library(
   varve_python MODULE
   append.cpp arguments.cpp batch.cpp binding.cpp completions.cpp cursor.cpp deadline.cpp errors.cpp log.cpp
   module.cpp opening.cpp pins.cpp reader.cpp shared_reader.cpp state.cpp stored_record.cpp
-  backup.cpp checkpoint_files.cpp events.cpp metrics.cpp
+  backup.cpp checkpoint_files.cpp events.cpp key_index.cpp metrics.cpp
   "${c_api}/module_table.cpp" "${c_api}/modules.cpp" "${c_api}/settings.cpp")
 target_include_directories(varve_python PRIVATE "${varve_SOURCE_DIR}/src")
 target_include_directories(varve_python SYSTEM PRIVATE "${python_headers}")

@@ -23,8 +23,8 @@ void add_members(PyObject* module) {
   detail::watch_forks();
   for (const auto add :
        {add_appends, add_arguments, add_backups, add_batches, add_checkpoint_files, add_completions,
-        add_deadlines, add_errors, add_events, add_logs, add_metrics, add_opening, add_pins,
-        add_readers, add_shared_readers, add_state, add_stored_records})
+        add_deadlines, add_errors, add_events, add_key_indexes, add_logs, add_metrics, add_opening,
+        add_pins, add_readers, add_shared_readers, add_state, add_stored_records})
     add(module);
   add_function<restore_sigbus_handler>(module, "restore_sigbus_handler");
   check(PyModule_AddStringConstant, module, "VERSION", VARVE_VERSION_STRING);

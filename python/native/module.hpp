@@ -20,6 +20,7 @@ void add_completions(PyObject* module);
 void add_deadlines(PyObject* module);
 void add_errors(PyObject* module);
 void add_events(PyObject* module);
+void add_key_indexes(PyObject* module);
 void add_logs(PyObject* module);
 void add_metrics(PyObject* module);
 void add_opening(PyObject* module);

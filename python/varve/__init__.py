@@ -13,6 +13,7 @@ from ._compaction import Compaction, CompactionReport
 from ._embedding import restore_sigbus_handler
 from ._errors import Code, Error
 from ._journal import Journal
+from ._key_index import KeyIndex
 from ._log import Log
 from ._log_store import load_value, restart_at, store_value, sync_async
 from ._metrics import Metric
@@ -28,6 +29,7 @@ __all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Jou
 __all__ += ["CheckpointReader", "Damage", "Metric", "VerifyReport"]
 __all__ += ["prometheus_text", "restore_backup", "verify"]
 __all__ += ["checkpoint_due", "load_value", "replay_now", "restart_at", "store_value", "sync_async"]
+__all__ += ["KeyIndex"]
 __version__: str = _native.VERSION
 
 _reimport.keep_modules()

@@ -28,7 +28,7 @@ if(NOT BUILD_SHARED_LIBS)
 endif()
 
 set(headers callbacks.h checkpoint.h embedding.h log.h options.h pins.h reader.h status.h)
-list(APPEND headers backup.h log_store.h metrics.h shared_reader.h write_ahead.h)
+list(APPEND headers backup.h key_index.h log_store.h metrics.h shared_reader.h write_ahead.h)
 list(TRANSFORM headers PREPEND "${PROJECT_SOURCE_DIR}/include/varve/c/")
 
 varve_add_component(
@@ -42,7 +42,7 @@ varve_add_component(
   C_ABI 1
   REQUIRES core ${linked_modules}
   PKG_CONFIG_LIBS ${pkg_config_libs})
-target_sources(varve_c PRIVATE backup.cpp log_store.cpp metrics.cpp write_ahead.cpp)
+target_sources(varve_c PRIVATE backup.cpp key_index.cpp log_store.cpp metrics.cpp write_ahead.cpp)
 target_link_libraries(varve_c PRIVATE varve::core INTERFACE ${runtime})
 if(BUILD_SHARED_LIBS AND NOT APPLE) # whose linker has no version scripts
   set(exports "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")

@@ -1,4 +1,6 @@
 // Appends: checks the caller's records and passes them on without copying their bytes.
+#include "c/append.hpp"
+
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -125,6 +127,18 @@ int start_append(Log& log, std::span<const varve_record> from, const varve_appen
 }
 
 }  // namespace
+
+int append_through(const AppendCall& append, std::span<const varve_record> from,
+                   const varve_append_options* options, uint64_t* first_offset) {
+  AppendOptions converted;
+  if (const int status = convert_options(options, converted)) return status;
+  return with_records(from, [&](std::span<const Record> records) {
+    const auto offsets = append(records, converted);
+    if (offsets && first_offset != nullptr) *first_offset = offsets->begin.value;
+    return status_of(offsets);
+  });
+}
+
 }  // namespace varve::inline v0::c
 
 VARVE_C_EXPORT int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,

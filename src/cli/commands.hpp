@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "command_line.hpp"
 #include "exit.hpp"
@@ -48,6 +49,8 @@ struct ReadCommand {
   bool follow = false;
   bool newest_first = false;
   bool uncommitted = false;
+  std::vector<std::string> wanted_keys{};  // only their latest records
+  bool latest = false;                     // those of all keys
   OutputFormat output{};
   bool append_times = false;  // before each line of text
   std::shared_ptr<const Cipher> cipher{};

@@ -59,21 +59,35 @@ void add_read(Command& varve) {
   Command& command = varve.add_command("read", "Print the value of each record on a line");
   auto& read = command.state<ReadCommand>();
   add_directory(command, read.directory);
-  command.option("--from", "POSITION", read.from, read_place,
-                 "First record to print (default: start)");
-  command.option("--until", "POSITION", read.until, read_place, "Stop before this record");
-  add_time_kind(command, read.by);
-  command.option("--max", "N", read.max, count_between(0, UINT64_MAX), "Stop after N records");
+  const Flag from = command.option("--from", "POSITION", read.from, read_place,
+                                   "First record to print (default: start)");
+  const Flag until =
+      command.option("--until", "POSITION", read.until, read_place, "Stop before this record");
+  const Flag by = add_time_kind(command, read.by);
+  const Flag max =
+      command.option("--max", "N", read.max, count_between(0, UINT64_MAX), "Stop after N records");
   const Flag follow = command.flag("-f,--follow", read.follow,
                                    "Wait for new records at the end, until interrupted");
-  command
-      .flag("--uncommitted", read.uncommitted,
-            "Also print records that wait for their sync, or for a replica's commit")
-      .excludes(follow);
-  command
-      .flag("--newest-first", read.newest_first,
-            "Print the same records in reverse order; --max then counts from the newest")
-      .excludes(follow);
+  const Flag uncommitted =
+      command.flag("--uncommitted", read.uncommitted,
+                   "Also print records that wait for their sync, or for a replica's commit");
+  const Flag newest_first =
+      command.flag("--newest-first", read.newest_first,
+                   "Print the same records in reverse order; --max then counts from the newest");
+  uncommitted.excludes(follow);
+  newest_first.excludes(follow);
+  const auto want = [&read](const std::string& key) {
+    read.wanted_keys.push_back(key);
+    return Result<void>();
+  };
+  const Flag key =
+      command.option("--key", "KEY", want,
+                     "Print only the latest record of KEY; nothing if it is absent or deleted");
+  const Flag latest = command.flag("--latest", read.latest,
+                                   "Print only the latest record of each key that is not deleted");
+  key.repeatable().excludes(latest).excludes(max);
+  for (const Flag other : {from, until, by, follow, uncommitted, newest_first})
+    other.excludes(key).excludes(latest);
   const Flag json = add_output_format(command, read.output).first;
   command
       .flag("--append-times", read.append_times,

@@ -14,6 +14,7 @@
 #include "json.hpp"
 #include "place.hpp"
 #include "terminal.hpp"
+#include "varve/key_index.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
@@ -21,6 +22,45 @@ namespace {
 
 // How long to wait for records before looking whether anybody still wants them.
 constexpr std::chrono::milliseconds look_up_interval{100};
+
+class RecordLines {
+ public:
+  explicit RecordLines(const ReadCommand& command) : command_(command) {}
+
+  // Of a RecordView or an OwnedRecord. Valid until the next call.
+  template <class Stored>
+  const std::string& of(const Stored& record) {
+    if (command_.output.json) {
+      line_ = '{';
+      json_form::write_fields(line_, record);
+      line_.append(R"(,"append_time":)").append(text_of(record.append_time)) += '}';
+    } else {
+      format_record_line(command_.output, view_of(record.key), view_of(record.value), line_);
+      if (command_.append_times) line_.insert(0, text_of(record.append_time) + '\t');
+    }
+    return line_;
+  }
+
+ private:
+  static std::optional<Bytes> view_of(std::optional<Bytes> field) { return field; }
+  static std::optional<Bytes> view_of(const std::optional<std::string>& field) {
+    return field ? std::optional(bytes(*field)) : std::nullopt;
+  }
+
+  // Neighbours mostly share it.
+  const std::string& text_of(Timestamp append_time) {
+    if (std::exchange(append_time_, append_time) == append_time) return append_time_text_;
+    const std::optional<std::string> date = format_rfc3339(append_time);
+    append_time_text_ = date.value_or(std::to_string(append_time.time_since_epoch().count()));
+    if (date && command_.output.json) append_time_text_ = '"' + *date + '"';
+    return append_time_text_;
+  }
+
+  const ReadCommand& command_;
+  std::string line_{};
+  std::optional<Timestamp> append_time_{};  // that append_time_text_ has
+  std::string append_time_text_{};
+};
 
 class Printer {
  public:
@@ -32,7 +72,6 @@ class Printer {
   enum class Next { go_on, stop };
 
   Next print(const RecordView& record);
-  const std::string& append_time_of(const RecordView& record);
   Next meet(const Error& error);
   void complain_of_lost();
   void report_uncommitted();
@@ -52,9 +91,7 @@ class Printer {
   Reader reader_;
   Output output_{};
   std::unique_ptr<StopSignals> stop_{};
-  std::string line_{};
-  std::optional<Timestamp> append_time_{};  // that append_time_text_ has
-  std::string append_time_text_{};
+  RecordLines lines_{command_};
   std::uint64_t printed_ = 0;
   std::string last_damage_{};
   Exit exit_ = Exit::ok;
@@ -120,26 +157,8 @@ Printer::Next Printer::print(const RecordView& record) {
   // Where none was there yet the reader began at the end, and what comes next may be earlier.
   if (from_time_ && time < *from_time_) return Next::go_on;
   from_time_.reset();
-  if (command_.output.json) {
-    line_ = '{';
-    json_form::write_fields(line_, record);
-    line_.append(R"(,"append_time":)").append(append_time_of(record)) += '}';
-  } else {
-    format_record_line(command_.output, record.key, record.value, line_);
-    if (command_.append_times) line_.insert(0, append_time_of(record) + '\t');
-  }
-  if (!output_.line(line_)) return Next::stop;
+  if (!output_.line(lines_.of(record))) return Next::stop;
   return ++printed_ == command_.max ? Next::stop : Next::go_on;
-}
-
-// Neighbours mostly share it.
-const std::string& Printer::append_time_of(const RecordView& record) {
-  if (std::exchange(append_time_, record.append_time) == record.append_time)
-    return append_time_text_;
-  const std::optional<std::string> date = format_rfc3339(record.append_time);
-  append_time_text_ = date.value_or(std::to_string(record.append_time.time_since_epoch().count()));
-  if (date && command_.output.json) append_time_text_ = '"' + *date + '"';
-  return append_time_text_;
 }
 
 // After damage the reader goes on with what is left; anything else ends the reading.
@@ -207,11 +226,37 @@ std::optional<Offset> resolve(const Log& log, const Place& place, const ReadComm
   return find_readable(log, *time, command.by, log.start_offset());
 }
 
+// For --key and --latest. It stops at the first error.
+Result<void> print_latest(Log& log, const ReadCommand& command, Output& output) {
+  const KeyIndex index(log);
+  RecordLines lines(command);
+  for (const std::string& key : command.wanted_keys) {
+    const auto record = index.find(key);
+    if (!record.has_value()) return record.error();
+    if (*record && !output.line(lines.of(**record))) break;
+  }
+  if (!command.latest) return {};
+  auto listing = index.records();
+  if (!listing) return listing.error();
+  for (std::uint64_t printed = 0; printed != command.max; ++printed) {
+    const auto record = listing->next();
+    if (!record.has_value()) return record.error();
+    if (!*record || !output.line(lines.of(**record))) break;
+  }
+  return {};
+}
+
 }  // namespace
 
 Exit run(const ReadCommand& given) {
-  const Result<Log> log = Log::open(given.directory, looking(given.cipher));
+  Result<Log> log = Log::open(given.directory, looking(given.cipher));
   if (!log) return fail(log.error());
+  if (given.latest || !given.wanted_keys.empty()) {
+    Output output;
+    const Result<void> printed = print_latest(*log, given, output);
+    output.flush();
+    return output.finish(printed ? Exit::ok : fail(printed.error()));
+  }
   Exit exit = Exit::ok;
   const std::optional<Offset> from = resolve(*log, given.from, given, exit);
   if (!from) return exit;

@@ -113,12 +113,24 @@ void write_data(std::string& out, const std::optional<Bytes>& data) {
   }
 }
 
-void write_fields(std::string& out, const RecordView& record) {
+namespace {
+template <class Stored>
+void write_place(std::string& out, const Stored& record) {
   write_integer(out, R"("offset":)", record.offset.value);
   out += R"(,"timestamp":)";
   write_timestamp(out, record.timestamp);
   write_integer(out, R"(,"epoch":)", record.epoch.value);
+}
+}  // namespace
+
+void write_fields(std::string& out, const RecordView& record) {
+  write_place(out, record);
   write_content(out, record);
+}
+
+void write_fields(std::string& out, const OwnedRecord& record) {
+  write_place(out, record);
+  write_content(out, *Batch().add(record).begin());
 }
 
 void write_fields(std::string& out, const Record& record) {

@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "varve/batch.hpp"
 #include "varve/record.hpp"
 #include "varve/types.hpp"
 
@@ -31,6 +32,7 @@ void write_integer(std::string& out, std::string_view before, std::integral auto
 // The fields offset, timestamp, epoch, key, value and headers. The caller writes the braces, and so
 // can add fields. A timestamp is RFC 3339, or milliseconds since 1970 outside its range.
 void write_fields(std::string& out, const RecordView& record);
+void write_fields(std::string& out, const OwnedRecord& record);
 
 // The same for timestamp, key, value and headers.
 void write_fields(std::string& out, const Record& record);

@@ -7,7 +7,7 @@ function(varve_c_test name)
   set_tests_properties("c: ${name}" PROPERTIES LABELS c)
 endfunction()
 
-set(programs api blocks callbacks checkpoints compaction guide queue services stores)
+set(programs api blocks callbacks checkpoints compaction guide key_index queue services stores)
 if(TARGET varve_compress AND TARGET varve_encrypt)
   list(APPEND programs modules)
 endif()
@@ -67,7 +67,7 @@ endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}> "${CMAKE_BINARY_DIR}/python")
 foreach(part IN ITEMS package package_arguments package_asyncio package_queue package_scans package_signals
-                      package_parity package_pool package_services package_stores package_threads)
+                      package_keys package_parity package_pool package_services package_stores package_threads)
   varve_c_test(
     "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${CMAKE_BINARY_DIR}/python"
     "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"

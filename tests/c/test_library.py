@@ -15,7 +15,7 @@ LAST_RELEASE = (ROOT / "tests/compatibility/releases.txt").read_text().split()[-
 
 CALLS_AND_RAISES = """
 import inspect, varve
-classes = varve.Log, varve.Reader, varve.SharedReader, varve.Journal
+classes = varve.Log, varve.Reader, varve.SharedReader, varve.Journal, varve.KeyIndex
 for owner in varve, *classes:
     for name, call in vars(owner).items():
         if inspect.isfunction(call) and (name == "__init__" or not name.startswith("_")):

@@ -195,7 +195,8 @@ class Package(Case):
         self.assertEqual([(record.offset, record.value) for record in log], [(9, b"9"), (10, None)])
 
     def test_the_compaction_of_the_guide_runs(self):
-        self.assertEqual(self.run_python(guide_program("Compaction")), "[b'3.20', None]\n")
+        self.assertEqual(self.run_python(guide_program("A durable map")),
+                         "[b'3.20', None]\nb'3.20 EUR' None\n")
 
     def test_a_reader_is_closed_at_exit_and_in_a_child_while_a_thread_reads(self):
         self.run_python("""if True:

@@ -36,6 +36,7 @@ COUNTERPARTS = {
     "Log.open_reader(ack)": "COMMIT_OS", "Log.remove_reader": "log_remove_reader",
     "Log.readers": "log_readers", "SharedReader": "shared_reader_open",
     "SharedReader.take_async": "completions_watch_shared_reader",
+    "KeyIndex": "key_index_open",
     # Pins and state
     "Log.pin": "pin_set", "Log.pin(expire_after_ms)": "PIN_KEEP_EXPIRY", "Log.find_pin": "pin_get",
     "Log.unpin": "pin_remove", "Log.pins": "pin_list log_pins pins_at pin.name",

@@ -2,7 +2,8 @@
 
 A situation is a function that takes the test case and an adapter, and checks the rule. An adapter
 is a class that drives one interface. Its `not_applicable` maps the names of situations to the
-reason why they cannot arise there; every other cell must pass.
+reason why they cannot arise there; every other cell must pass. Its `own_checks` maps situations to
+the functions that check the same rule for an interface of another shape.
 
     Reading = table([passed_by_retention, damaged], [Reader, NamedReader])
 """
@@ -15,7 +16,7 @@ def _cell(situation, adapter):
         reason = getattr(adapter, "not_applicable", {}).get(situation.__name__)
         if reason:
             case.skipTest(f"does not apply: {reason}")
-        situation(case, adapter(case))
+        getattr(adapter, "own_checks", {}).get(situation, situation)(case, adapter(case))
 
     return test
 

@@ -128,9 +128,33 @@ class CSubscribed final : public Opened {
   varve_subscription* subscription_ = nullptr;
 };
 
+class CIndexed final : public Opened {
+ public:
+  explicit CIndexed(const Opening& how) : Opened(how) {
+    check(varve_key_index_open(log(), &index_));
+  }
+  ~CIndexed() override { varve_key_index_close(index_); }
+
+  void select(const std::string& key) override { key_ = key; }
+  Step next() override {
+    const varve_record_view* record = nullptr;
+    const int status = varve_key_index_find(index_, {key_.data(), key_.size()}, &record);
+    if (status == VARVE_END) return {"end"};
+    check(status);
+    Step step = c_record_step(*record);
+    varve_record_free(record);
+    return step;
+  }
+
+ private:
+  varve_key_index* index_ = nullptr;
+  std::string key_;
+};
+
 }  // namespace
 
 std::unique_ptr<CSource> open_c_source(const Opening& how) {
+  if (how.kind == "c_keys") return std::make_unique<CIndexed>(how);
   if (how.kind == "c_shared") return std::make_unique<CShared>(how);
   if (how.kind == "c_subscription") return std::make_unique<CSubscribed>(how);
   return std::make_unique<CReader>(how);

@@ -71,7 +71,8 @@ class Probe {
       writer_ = std::make_shared<Log>(
           Log::open(storage_, {.segment_bytes = 64U << 10U, .reader_pins = true}).value());
     } else if (command == "append" || command == "append_unsynced") {
-      for (std::string value; words >> value;) writer().append(value, {Ack::os}).value();
+      for (std::string value; words >> value;)
+        writer().append(key_of(value), value, {Ack::os}).value();
       if (command == "append") writer().sync().value();
     } else if (command == "begin_append") {
       begin_append(words);
@@ -116,7 +117,8 @@ class Probe {
     words >> value;
     const Offset offset = writer().end_offset();
     storage_->set_slow(true);
-    appending_ = std::async(std::launch::async, [this, value] { return writer().append(value); });
+    appending_ = std::async(std::launch::async,
+                            [this, value] { return writer().append(key_of(value), value); });
     writer().wait(offset, Ack::os, std::chrono::minutes(1)).value();
   }
 
@@ -131,6 +133,8 @@ class Probe {
         print(step);
       }
       return {"enough"};
+    } else if (std::string key; command == "select" && words >> key) {
+      source_->select(key);
     } else if (command == "read_in_child") {
       return read_in_child();
     } else if (command == "await_end") {

@@ -27,6 +27,9 @@ inline Step record_step(const RecordView& record) {
   return {"record", std::string(text(record.value.value()))};
 }
 
+// The value "old-0007-xxx" has the key "0007".
+inline std::string key_of(const std::string& value) { return value.substr(4, 4); }
+
 // Any member may throw Exception instead of returning an error.
 class Source {
  public:
@@ -34,6 +37,7 @@ class Source {
   virtual Step next() = 0;
   virtual Step next_in_child() { return next(); }
   virtual void move_to(Offset /*offset*/) {}
+  virtual void select(const std::string& /*key*/) {}  // that next() looks up
   virtual Step await_end() { return {"timeout"}; }
 };
 

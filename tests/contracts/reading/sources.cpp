@@ -4,6 +4,7 @@
 
 #include "handover.hpp"
 #include "source.hpp"
+#include "varve/key_index.hpp"
 #include "varve/shared_reader.hpp"
 #include "varve/write_ahead.hpp"
 #ifdef VARVE_PROBE_TIER
@@ -134,6 +135,21 @@ class ReplayedNow final : public Source {
   Offset next_;
 };
 
+class Indexed final : public Source {
+ public:
+  explicit Indexed(Log& log) : index_(log) {}
+
+  void select(const std::string& key) override { key_ = key; }
+  Step next() override {
+    const auto record = index_.find(key_).value();
+    return record ? Step{"record", record->value.value()} : Step{"end"};
+  }
+
+ private:
+  KeyIndex index_;
+  std::string key_;
+};
+
 #ifdef VARVE_PROBE_TIER
 class Archived final : public Source {
  public:
@@ -173,6 +189,7 @@ std::unique_ptr<Source> open_source(Log& log, const Opening& how) {
   if (how.kind == "watch") return std::make_unique<Watched>(log.reader(from));
   if (how.kind == "named") return std::make_unique<Named>(named());
   if (how.kind == "shared") return std::make_unique<Shared>(named());
+  if (how.kind == "keys") return std::make_unique<Indexed>(log);
   if (how.kind == "replay_now") return std::make_unique<ReplayedNow>(log, from);
 #ifdef VARVE_PROBE_TIER
   if (how.kind == "archive") return std::make_unique<Archived>(log, how.directory, from);

@@ -4,6 +4,7 @@ name says otherwise."""
 import unittest
 
 import command_adapters
+import key_adapters
 import probe_adapters
 import python_adapters
 from log_situations import LOG_SITUATIONS
@@ -11,7 +12,8 @@ from situations import SITUATIONS
 from table import table
 
 Reading = table(SITUATIONS + LOG_SITUATIONS,
-                probe_adapters.COLUMNS + python_adapters.COLUMNS + command_adapters.COLUMNS)
+                probe_adapters.COLUMNS + python_adapters.COLUMNS + command_adapters.COLUMNS
+                + key_adapters.COLUMNS)
 
 if __name__ == "__main__":
     unittest.main()
