@@ -24,6 +24,10 @@ add_test(NAME "examples: the event store stores each command once through kills"
 set_tests_properties("examples: the event store stores each command once through kills"
                      PROPERTIES LABELS examples)
 
+add_test(NAME "examples: the map keeps every count through kills"
+         COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_map.py" $<TARGET_FILE:example_durable_map>)
+set_tests_properties("examples: the map keeps every count through kills" PROPERTIES LABELS examples)
+
 add_test(NAME "examples: the queue delivers every job through kills"
          COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_queue.py"
                  $<TARGET_FILE:example_queue>)
