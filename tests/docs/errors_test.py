@@ -54,6 +54,8 @@ CALLS = [row.split() for row in """
     sync_async                      varve_sync_async            sync_async
     restart_at                      varve_restart_at            restart_at
     replay_now                      varve_replay_now            replay_now
+    KeyIndex::records               varve_key_index_records     KeyIndex.records
+    KeyIndex::append_if             varve_key_index_append_if   KeyIndex.append_if
     Journal::open                   varve_journal_open          Journal.__init__
     Journal::close                  varve_journal_close         Journal.close
     Journal::write_back             varve_journal_write_back    Journal.write_back
