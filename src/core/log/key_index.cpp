@@ -36,21 +36,9 @@ struct KeyIndex::Impl {
     if (const auto looked = core->refresher ? core->refresher->refresh_structure() : Result<void>();
         !looked)
       return detail::in_log(*core->storage, looked.error());
-    VARVE_TRY(await_known_end());
+    if (!core->replicated)
+      VARVE_TRY(log.await_acknowledged(std::min(log.told_end.load(), core->marks.end.load())));
     return std::unique_lock(mutex);
-  }
-
-  Result<void> await_known_end() const {
-    const std::uint64_t end = std::min(log.told_end.load(), core->marks.end.load());
-    if (core->replicated || end <= core->visible_end(Visible::acknowledged)) return {};
-    const detail::Deadline deadline = detail::deadline_after(std::chrono::seconds(3));
-    VARVE_TRY_ASSIGN(const bool is_visible,
-                     log.appender
-                         ? log.report_failure(log.appender->flusher().wait_durable(end, deadline))
-                         : detail::wait_visible(*core, end - 1, Visible::acknowledged, deadline));
-    if (is_visible) return {};
-    return Error(Errc::timed_out,
-                 "the append of offset " + std::to_string(end - 1) + " still waits for its sync");
   }
 
   // Returns up to where the log was read, if `expected` is the key's latest record there.

@@ -178,7 +178,7 @@ Reader Log::reader(Offset from, ReadOptions options) const {
     const Offset first = options.newest_first ? Offset{0} : from;
     const Offset end = std::min({options.newest_first ? from : options.until.value_or(offset_max),
                                  Offset{impl_->told_end.load()}, Offset{core.marks.end.load()}});
-    if (first < end && !detail::await_acknowledged(*this, end - 1)) unsynced_end = end;
+    if (first < end && !impl_->await_acknowledged(end.value)) unsynced_end = end;
   }
   Reader created = impl_->reader(from, options);
   created.impl_->unsynced_end_ = unsynced_end.value;

@@ -191,6 +191,9 @@ struct Log::Impl {
     return end;
   }
 
+  // Waits for a few seconds at most until Visible::acknowledged shows the records below `end`.
+  Result<void> await_acknowledged(std::uint64_t end) const;
+
   // Whether something may begin at that offset.
   Result<void> check_in_range(Offset from) const {
     const std::uint64_t start = core->marks.start.load(std::memory_order_acquire);
@@ -288,9 +291,6 @@ struct LogAccess {
   Impl& log;
 };
 using LogImpl = LogAccess::Impl;
-
-// Waits for a few seconds at most until Visible::acknowledged shows the record at `offset`.
-Result<void> await_acknowledged(const Log& log, Offset offset);
 }  // namespace detail
 
 }  // namespace varve::inline v0

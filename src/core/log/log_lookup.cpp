@@ -199,18 +199,19 @@ Result<Offset> search_beside_writer(LogCore& core, const Search& search) {
 }
 
 }  // namespace
-
-Result<void> await_acknowledged(const Log& log, Offset offset) {
-  constexpr std::chrono::seconds patience{3};
-  const LogCore& core = *LogAccess::impl(log).core;
-  if (offset.value < core.visible_end(Visible::acknowledged)) return {};
-  // With Background::manual, nobody else may sync what append_async() has queued.
-  auto synced = core.refresher ? log.wait(offset, patience) : log.wait(offset, Ack::disk, patience);
-  if (synced || synced.error() != Errc::timed_out) return synced;
-  return unsynced_error(offset);
-}
-
 }  // namespace detail
+
+Result<void> Log::Impl::await_acknowledged(std::uint64_t end) const {
+  if (end <= core->visible_end(Visible::acknowledged)) return {};
+  const detail::Deadline deadline = detail::deadline_after(std::chrono::seconds(3));
+  // With Background::manual, nobody else may sync what append_async() has queued.
+  VARVE_TRY_ASSIGN(const bool is_visible,
+                   appender
+                       ? report_failure(appender->flusher().wait_durable(end, deadline))
+                       : detail::wait_visible(*core, end - 1, Visible::acknowledged, deadline));
+  if (is_visible) return {};
+  return detail::unsynced_error({end - 1});
+}
 
 Result<Offset> Log::find(Timestamp time) const {
   VARVE_TRY(impl_->check_open());
@@ -239,7 +240,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +
                   std::to_string(held.end.value) + ")");
-  VARVE_TRY(detail::await_acknowledged(*this, offset));
+  VARVE_TRY(impl_->await_acknowledged(offset.value + 1));
   Reader cursor = reader(offset, {.until = offset + 1});
   std::optional<OwnedRecord> record;
   // The second advance() reports a disk failure during the copy.

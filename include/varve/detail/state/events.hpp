@@ -130,10 +130,10 @@ inline constexpr auto close_failed =
     event("close_failed", LogLevel::error, "closing did not make all records durable", "category",
           "code", "error");
 inline constexpr auto snapshot_taken = event(
-    "snapshot_taken", LogLevel::info, "a snapshot is complete and durable", "to", "begin_offset",
+    "snapshot_taken", LogLevel::info, "a backup is complete and durable", "to", "begin_offset",
     "end_offset", "segments", "shared", "bytes", "bytes_copied", "took_seconds");
-inline constexpr auto snapshot_failed = event(
-    "snapshot_failed", LogLevel::error, "a snapshot failed", "to", "category", "code", "error");
+inline constexpr auto snapshot_failed =
+    event("snapshot_failed", LogLevel::error, "a backup failed", "to", "category", "code", "error");
 inline constexpr auto restored =
     event("restored", LogLevel::info, "a backup was restored and verified", "backup",
           "begin_offset", "end_offset", "segments", "bytes", "took_seconds");
