@@ -103,10 +103,19 @@ std::optional<IndexEntry> find_time(const Entries& entries, std::size_t size, Ti
   });
 }
 
+// Answers for the offsets before the first entry of a GrowingIndex. Thread-safe.
+class IndexFallback {
+ public:
+  virtual ~IndexFallback() = default;
+  virtual IndexRange around(Offset offset) = 0;
+};
+
 // The index of a segment that is being written. One thread adds, any number look up meanwhile.
 class GrowingIndex {
  public:
-  explicit GrowingIndex(std::uint32_t interval_bytes) : interval_(interval_bytes) {}
+  // With `earlier`, its entries begin in the middle of the segment.
+  explicit GrowingIndex(std::uint32_t interval_bytes, std::shared_ptr<IndexFallback> earlier = {})
+      : interval_(interval_bytes), earlier_(std::move(earlier)) {}
   GrowingIndex(const GrowingIndex&) = delete;
   GrowingIndex& operator=(const GrowingIndex&) = delete;
   ~GrowingIndex() {
@@ -137,7 +146,10 @@ class GrowingIndex {
   }
 
   std::optional<IndexEntry> find(Offset offset) const { return around(offset).from; }
-  IndexRange around(Offset offset) const { return find_offset(*this, size(), offset); }
+  IndexRange around(Offset offset) const {
+    const IndexRange range = find_offset(*this, size(), offset);
+    return range.from || !earlier_ ? range : earlier_->around(offset);
+  }
   std::optional<IndexEntry> find(Timestamp time) const { return find_time(*this, size(), time); }
   std::optional<IndexEntry> find(Position position) const {
     return find_position(*this, size(), position);
@@ -151,6 +163,7 @@ class GrowingIndex {
   };
 
   std::uint32_t interval_;
+  std::shared_ptr<IndexFallback> earlier_;
   std::uint64_t last_position_ = 0;
   std::atomic<std::size_t> size_{0};
   std::unique_ptr<std::atomic<Chunk*>[]> chunks_ =

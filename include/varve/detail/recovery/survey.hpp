@@ -20,6 +20,7 @@
 #include "varve/detail/recovery/listing.hpp"
 #include "varve/detail/recovery/survey_result.hpp"
 #include "varve/detail/recovery/tail_source.hpp"
+#include "varve/detail/segment/frame_search.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_scan.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -38,7 +39,8 @@ enum class SurveyFor : std::uint8_t {
   marked_replica,  // the same for a manifest with a sync mark: an idle tail needs no flush
 };
 
-// What is verified of the last segment's frames.
+// What is verified of the last segment's frames. `headers` is for a log with a running writer, and
+// reads only the last frames of a long segment.
 enum class TailCheck : std::uint8_t { records, headers };
 
 // Reads the manifest and, unless it says that the log was closed properly, scans the tail. Errors:
@@ -268,22 +270,37 @@ class Surveyor {
   Result<void> scan_segments(const TailStart& start) {
     std::uint64_t sequence = start.end.next_sequence;
     for (TailSegment& segment : found_.tail) {
-      segment.index = new_shared<GrowingIndex>(options_.index_interval_bytes);
+      segment.meta.base_sequence = sequence;
       ScanOptions options;
-      options.index = segment.index.get();
       options.live = !writing_;
       options.has_writer =
           !writing_ && segment.file->header.is_reused() && storage_.has_running_writer();
-      // A short segment is verified as quickly, and its times are then known.
+      std::shared_ptr<IndexFallback> skipped;
       if (check_ == TailCheck::headers && &segment == &found_.tail.back())
-        options.skim_from = {64u << 10};
+        skipped = plan_skimming(segment, options);
+      segment.index = new_shared<GrowingIndex>(options_.index_interval_bytes, std::move(skipped));
+      options.index = segment.index.get();
       options.adopt_sequence = !segment.listed;
-      segment.meta.base_sequence = sequence;
       VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
       segment.meta.base_sequence = segment.scan.first_sequence;
       sequence = segment.scan.far_end.next_sequence;
     }
     return {};
+  }
+
+  // Returns what finds the frames that the scan is to skip, or null if it skips none.
+  std::shared_ptr<IndexFallback> plan_skimming(const TailSegment& segment,
+                                               ScanOptions& options) const {
+    constexpr std::uint64_t skipped_bytes_min = 1u << 20;
+    options.has_writer = true;
+    options.skim_from = {64u << 10};  // so few are verified as quickly, and their times are known
+    if (segment.file_size <= skipped_bytes_min) return nullptr;
+    const SegmentState start = segment.meta.start();
+    const SegmentState last = FrameSearch(*segment.file, {segment.file_size}).run(start);
+    if (last.position.value <= skipped_bytes_min) return nullptr;
+    options.skip_to = last;
+    return new_shared<SkippedFrames>(segment.file, start, last.position,
+                                     options_.index_interval_bytes);
   }
 
   // The log cannot continue past corruption, so every defect then counts as lost.

@@ -80,7 +80,7 @@ inline RecoveryReport report_of(const Survey& found) {
   for (const TailSegment& segment : found.tail) {
     ++report.segments_scanned;
     report.records_scanned += segment.scan.records;
-    report.bytes_scanned += segment.scan.end.position.value;
+    report.bytes_scanned += segment.scan.end.position.value - segment.scan.skipped_bytes;
     if (!found.lost.empty()) continue;  // then what is after the damage is kept
     report.frames_dropped +=
         segment.scan.frames_after + (segment.chained ? 0 : segment.scan.frames);

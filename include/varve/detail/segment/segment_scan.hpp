@@ -49,12 +49,13 @@ struct SegmentScan {
   std::uint64_t first_sequence = 0;  // what the first frame was expected to have, or had
   std::uint32_t epoch = 0;           // the greatest of any valid frame
   std::uint64_t frames = 0;
-  std::uint64_t records = 0;      // that were verified
-  bool skimmed = false;           // some were not, so the greatest timestamps are unknown
-  CompressedFrames compressed{};  // of all that are good, after damage too
-  bool open_frame = false;        // its last frame was left open
-  SegmentState before_open{};     // where that starts
-  std::string what{};             // what stands after it, if that is not blank
+  std::uint64_t records = 0;        // that were verified
+  bool skimmed = false;             // some were not, so the greatest timestamps are unknown
+  std::uint64_t skipped_bytes = 0;  // see ScanOptions::skip_to
+  CompressedFrames compressed{};    // of all that are good, after damage too
+  bool open_frame = false;          // its last frame was left open
+  SegmentState before_open{};       // where that starts
+  std::string what{};               // what stands after it, if that is not blank
 
   std::uint64_t trimmed_below = 0;  // the offset after its hole, if it has one
 
@@ -81,11 +82,12 @@ struct ScanOptions {
   std::uint64_t stop = ~std::uint64_t{0};
   bool adopt_sequence = false;  // the first frame says what its sequence number is
   bool live = false;        // a writer may be at work: look twice before calling anything broken
-  bool has_writer = false;  // one is known to run, so an open frame is the end of a reused file
+  bool has_writer = false;  // one is known to run, so an open frame is the end of the file
   // From here on only the headers of the unbroken run are verified; see SegmentWalk::skim().
   Position skim_from{~std::uint64_t{0}};
-  GrowingIndex* index = nullptr;  // gets the frames of the unbroken run
-  bool index_after = false;       // and those after it
+  std::optional<SegmentState> skip_to{};  // where the unbroken run continues after its first frame
+  GrowingIndex* index = nullptr;          // gets the frames of the unbroken run
+  bool index_after = false;               // and those after it
   std::function<bool(const Frame&)>
       visit{};  // called with every frame, good or bad; false: stop here
   std::function<void(std::uint64_t)> done{};  // called now and then with the position reached
@@ -189,6 +191,11 @@ class Scanner {
       scan_.compressed.add(frame);
       scan_.open_frame = frame.state == FrameState::open;
       if (!visit(frame)) return {};
+      if (options_.skip_to && scan_.frames == 1 && !scan_.open_frame) {
+        scan_.skipped_bytes = options_.skip_to->position - walk_.state().position;
+        scan_.skimmed = true;
+        walk_ = SegmentWalk(walk_.frames(), *options_.skip_to);
+      }
     }
     return {};
   }
@@ -209,8 +216,8 @@ class Scanner {
   Result<void> look_beyond() {
     const Position from = walk_.state().position;
     const bool is_reused = file_.header.is_reused();
+    if (options_.has_writer && (empty_tail_ || scan_.open_frame)) return {};
     if (is_reused) {
-      if (options_.has_writer && (empty_tail_ || scan_.open_frame)) return {};
       scan_.bytes_after = unfinished_bytes();
     } else {
       const Position blank_from = empty_tail_ ? from + frame_header_bytes : from;
