@@ -81,6 +81,9 @@ class VARVE_EXPORT Log {
   // (unless a full disk has no room for the mark). Appends and reads after it are refused.
   // Calling it again only answers the same. Errors, after which records that were not yet durable
   // may be lost: Errc::failed, Errc::no_space, or the system's.
+  //
+  // With Background::thread, it also applies retention, and does this writer's share of a compaction
+  // that is due; see docs/log/deleting.md.
   Result<void> close();
 
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.

@@ -77,7 +77,7 @@ TEST_CASE("compaction: the background compacts by itself", "[compaction]") {
   CHECK(bench.difference(false) == "");
 }
 
-TEST_CASE("compaction: closing does not wait for a pass to end", "[compaction]") {
+TEST_CASE("compaction: closing does not wait at the speed of the background", "[compaction]") {
   Compacting bench;
   REQUIRE(bench.log->close());
   Options options = bench.options();

@@ -1,7 +1,7 @@
 // How much of what was appended the system keeps in memory for the log.
+#include "support/page_cache.hpp"
+
 #include <fcntl.h>
-#include <sys/mman.h>
-#include <sys/statfs.h>
 #include <unistd.h>
 
 #include <array>
@@ -22,30 +22,6 @@ namespace varve::test {
 namespace {
 
 constexpr std::uint32_t segment_size = 256u << 10;
-
-// How many of the file's bytes are in the page cache.
-std::uint64_t cached_bytes(const std::filesystem::path& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  REQUIRE(fd >= 0);
-  const auto size = static_cast<std::size_t>(std::filesystem::file_size(path));
-  void* const at = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, 0);
-  ::close(fd);
-  REQUIRE(at != MAP_FAILED);
-  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  std::vector<unsigned char> resident((size + page - 1) / page);
-  REQUIRE(::mincore(at, size, resident.data()) == 0);
-  ::munmap(at, size);
-  std::uint64_t bytes = 0;
-  for (const unsigned char one : resident) bytes += (one & 1) != 0 ? page : 0;
-  return bytes;
-}
-
-// A tmpfs has no medium below it.
-bool has_medium(const std::filesystem::path& path) {
-  constexpr long tmpfs = 0x01021994;
-  struct statfs info {};
-  return ::statfs(path.c_str(), &info) == 0 && static_cast<long>(info.f_type) != tmpfs;
-}
 
 struct Filled {
   TempDir directory{};

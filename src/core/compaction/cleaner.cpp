@@ -142,7 +142,7 @@ Result<void> Cleaner::run_due(Deadline& next, Pace pace) {
 
 Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   const auto settings = core_.policies.compaction();
-  if (core_.failure.happened() || core_.closed.load()) return {};
+  if (core_.failure.happened() || (core_.closed.load() && pace != Pace::closing)) return {};
   if (!settings) {
     tell_recovered();
     return {};
@@ -183,7 +183,11 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     tell_recovered();
     return {};
   }
-  const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
+  const std::size_t count = pace == Pace::closing
+                                ? share_at_closing(how, allowed.first(due_now.segments))
+                                : due_now.segments;
+  if (count == 0) return {};
+  const std::uint64_t end = sealed[count - 1].end_offset;
   const Progress nobody;
   auto pass = compact_once({how, end, pace, false, nobody});
   if (!pass.has_value()) {
@@ -233,6 +237,29 @@ bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> al
 
 void Cleaner::close(CloseStep step) {
   if (step == CloseStep::finish && !runs_here()) const MutexLock lock(versions_.locks.compaction);
+  if (step == CloseStep::upkeep) compact_at_closing();
+}
+
+// A failure is reported like one of the background.
+void Cleaner::compact_at_closing() {
+  const auto how = core_.policies.compaction();
+  // Hooks may use what the application is destroying, or has locked.
+  if (!how || how->limit || how->discard || how->batches) return;
+  const Counters& counters = core_.counters;
+  // A writer that stays open long enough for a pass does not hold up its shutdown for the next.
+  if (counters.compactions.load() == 0) debt_ = {counters.bytes.get(), counters.rolled.get() != 0};
+  Deadline ignored;
+  if (!compact_when_due(ignored, Pace::closing)) return;
+  if (core_.cleaned.load() > core_.current.facts()->cleaned_offset)  // it has met damage
+    (void)compact_when_due(ignored, Pace::closing);
+}
+
+std::size_t Cleaner::share_at_closing(const Compaction& how,
+                                      std::span<const SegmentMeta> due) const {
+  // The manifest keeps no progress beyond damage, so shares would never get any further.
+  const bool has_damage = left_alone_from_ != Compactor::Done{}.left_alone_from;
+  if (has_damage && debt_.has_rolled) return due.size();
+  return closing_share(how, due, core_.cleaned.load(), debt_);
 }
 
 void Cleaner::tell_compacted(const CompactionReport& report) const {
@@ -299,16 +326,18 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
       for (const SegmentMeta& old : made->replaced) report.bytes_after -= old.end_position;
     }
   }
-  VARVE_TRY(note_done(compactor.done()));
-  const auto next_expiry_ms = compactor.finish();
-  expiry_ = {};
-  first_held_ = compactor.first_held();
+  ExpirySchedule expiry;
   // A shorter pass has not seen all tombstones.
-  if ((goal.how.expire_when_idle || core_.room.is_log_full()) && goal.end >= core_.cleaned.load()) {
-    expiry_.note_pass(
-        next_expiry_ms, goal.how.delete_retention, core_.clock.read().expiry_ms,
+  if ((goal.how.expire_when_idle || core_.room.is_log_full()) &&
+      goal.end >= compactor.done().cleaned) {
+    expiry.note_pass(
+        compactor.next_expiry_ms(), goal.how.delete_retention, core_.clock.read().expiry_ms,
         std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begin));
   }
+  VARVE_TRY(note_done(compactor.done(), expiry.pass_ms()));
+  compactor.finish();
+  expiry_ = expiry;
+  first_held_ = compactor.first_held();
   return report;
 }
 
@@ -367,13 +396,15 @@ Result<void> Cleaner::check_released(const SegmentMeta& meta, std::uint64_t end)
 
 // Notes how far compaction has come. A damaged segment is not tried again until the log is opened
 // anew: it may be readable by then, and hold records that later tombstones delete.
-Result<void> Cleaner::note_done(const Compactor::Done& done) {
+Result<void> Cleaner::note_done(const Compactor::Done& done, std::int64_t expiry_pass_ms) {
   left_alone_from_ = done.left_alone_from;
   const std::uint64_t known = std::min(done.cleaned, done.left_alone_from);
   const MutexLock lock(versions_.locks.change);
-  if (known != core_.current.facts()->cleaned_offset) {
+  const auto facts = core_.current.facts();
+  if (known != facts->cleaned_offset || expiry_pass_ms != facts->expiry_pass_ms) {
     VersionEdit edit;
     edit.cleaned_offset = known;
+    edit.expiry_pass_ms = expiry_pass_ms;
     VARVE_TRY(versions_.commit(edit));
   }
   core_.cleaned.store(done.cleaned);

@@ -29,7 +29,8 @@ class Cleaner final : public Feature {
         appender_(*log.appender),
         sealer_(log.editor->sealer),
         pins_(log.editor->pins),
-        ages_(log.editor->ages) {}
+        ages_(log.editor->ages),
+        expiry_(core_.current.facts()->expiry_pass_ms) {}
 
   // Compacts all that is recorded as sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
@@ -64,6 +65,9 @@ class Cleaner final : public Feature {
     const Progress& progress;
   };
   Result<void> compact_when_due(Deadline& next, Pace pace);
+  void compact_at_closing();
+  std::size_t share_at_closing(const Compaction& how, std::span<const SegmentMeta> due) const
+      VARVE_REQUIRES(versions_.locks.compaction);
   std::span<const SegmentMeta> compactable(const Compaction& how,
                                            std::span<const SegmentMeta> sealed) const;
   std::uint64_t pinned_offset(LogTime time, std::uint64_t enough = 0) const;
@@ -75,7 +79,8 @@ class Cleaner final : public Feature {
       VARVE_REQUIRES(versions_.locks.compaction);
   Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group);
   Result<void> check_released(const SegmentMeta& meta, std::uint64_t end) const;
-  Result<void> note_done(const Compactor::Done& done) VARVE_REQUIRES(versions_.locks.compaction);
+  Result<void> note_done(const Compactor::Done& done, std::int64_t expiry_pass_ms)
+      VARVE_REQUIRES(versions_.locks.compaction);
   Result<bool> replace(const Rewritten& made);
   void discard_rewritten(const SegmentMeta& first) VARVE_REQUIRES(versions_.locks.change);
   void tell_compacted(const CompactionReport& report) const;
@@ -87,6 +92,7 @@ class Cleaner final : public Feature {
   Sealer& sealer_;
   const NamedPins& pins_;
   SegmentAges& ages_;
+  ClosingDebt debt_{};                   // set by compact_at_closing()
   Runner runner_{};                      // of the pass
   std::atomic<bool> is_failing_{false};  // and the observer was told so
   std::uint64_t left_alone_from_ VARVE_GUARDED_BY(versions_.locks.compaction) =

@@ -16,6 +16,7 @@
 #include "varve/detail/manifest/manifest_file.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/recovery/tail_search.hpp"
 #include "varve/detail/replay/replayed_view.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/readers_file.hpp"
@@ -242,6 +243,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
       !core->clock.update(clock, {{recovered.manifest.start_offset}, {recovered.end.next_offset}}))
     recovered.manifest.clock = std::move(clock);
 
+  const auto tails = detail::find_tails(*core->storage, recovered.manifest);
+
   std::shared_ptr<detail::SegmentWriter> active;
   if (recovered.active) {
     detail::TailSegment& tail = *recovered.active;
@@ -287,7 +290,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (recovered.has_value_file && !recovered.was_idle)
     if (const auto file = core->storage->stat(detail::values_name))
       (void)detail::reserve_file(*core->storage, detail::values_name, file->size);
-  editor->reclaimer.recover();
+  editor->reclaimer.recover(tails);
+  editor->sealer.recover(report.bytes_scanned);
   maintenance->warn_of_clock_skew();
   VARVE_TRY_ASSIGN(ReplicaLog* const entries, replica ? replica->open() : nullptr);
   if (replica && !recovered.was_idle) appender->mark_end();
@@ -326,6 +330,7 @@ Result<void> Log::Impl::start_tasks() {
   if (is_due || syncs || replica || editor->reclaimer.has_work() ||
       !detail::platform::has_process_scheduling())
     VARVE_TRY(detail::start_threads(tasks));
+  maintenance->after_opening();
   tasks.wake(detail::Work::compact);
   core->space.note();
   if (is_due) tasks.wake(detail::Work::maintain);
@@ -425,10 +430,11 @@ Result<void> Log::Impl::close_writer() {
   closed_within = in_callback();
   write_out.reset();
   core->tasks.stop_before(detail::Work::complete);
-  core->segments.close();  // Readers and Pins may keep the cache
   features.close(detail::CloseStep::finish);
   maintenance->wait_for_others();  // the files are about to be another's
   if (closed) closed = editor->sealer.seal_rolled();
+  if (closed && !closed_within) maintenance->at_closing();
+  core->segments.close();  // Readers and Pins may keep the cache
   // The background may have just dropped segments. Closing does not wait for a backlog of them.
   if (closed && core->space.deletable().size() <= detail::removals_max)
     editor->reclaimer.remove_dropped();

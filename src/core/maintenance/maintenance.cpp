@@ -5,6 +5,7 @@
 
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/retention.hpp"
@@ -158,6 +159,23 @@ bool Maintenance::trim_now() {
       !core_.replicated && compaction != nullptr && !compaction->runs_here())
     (void)compaction->tick();
   return has_dropped;
+}
+
+void Maintenance::after_opening() {
+  Deadline ignored;
+  if (covers_short_opens()) (void)roll_when_old(ignored);
+}
+
+void Maintenance::at_closing() {
+  if (!covers_short_opens()) return;
+  (void)guarded([&] {
+    core_.pins.restore_released();
+    Deadline ignored;
+    (void)log_.trimmer.apply_retention(ignored);
+    (void)log_.trimmer.continue_deferred(ignored);
+    if (Feature* const compaction = features_.find(Slot::compaction))
+      compaction->close(CloseStep::upkeep);
+  });
 }
 
 void Maintenance::warn_of_clock_skew() {

@@ -36,6 +36,12 @@ class Maintenance {
   // Options::drop_oldest has made room, which other threads may have used since.
   bool trim_now();
 
+  // A writer that closes soon must leave the log as one that stays open would, and the background
+  // may not get to run. So opening rolls a segment that is too old for the first append, and closing
+  // applies retention and compacts. Errors are left for the background, now or after the next opening.
+  void after_opening();
+  void at_closing();  // the appender is closed, and all rolled segments are sealed
+
   // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
   void warn_of_clock_skew();
 
@@ -44,6 +50,11 @@ class Maintenance {
 
  private:
   using Steady = std::chrono::steady_clock;
+
+  // A replica is never open briefly, and with Background::manual the application decides.
+  bool covers_short_opens() const noexcept {
+    return core_.tasks.has_threads() && !core_.replicated;
+  }
 
   Result<void> prepare_files();
   Result<void> store_clock_step(Deadline& next);

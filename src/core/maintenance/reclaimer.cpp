@@ -11,23 +11,9 @@
 
 namespace varve::inline v0::detail {
 
-// A suffix truncation begins an epoch at the end of the segment with the tail, or of its copy.
-void Reclaimer::recover() {
+void Reclaimer::recover(const std::vector<TailedSegment>& tails) {
   (void)core_.reserve.keep();
-  const auto version = versions_.current();
-  for (const EpochStart& epoch : version->facts->epochs) {
-    const auto last = version->segments->find(epoch.offset - 1);
-    if (!last || version->facts->replicated) continue;
-    const auto look_at = [&](const std::optional<SegmentMeta>& one) {
-      if (!one) return;
-      const auto file = core_.storage->stat(one->name());
-      if (file && file->size > one->end_position &&
-          has_tail(*core_.storage, *one, core_.log).value_or(false))
-        space_.add_tail(*one, file->size, /*is_new=*/false);
-    };
-    look_at(last);
-    if (last->is_compacted()) look_at(version->segments->find(last->base_offset - 1));
-  }
+  for (const auto& [meta, file_bytes] : tails) space_.add_tail(meta, file_bytes, /*is_new=*/false);
 }
 
 bool Reclaimer::has_work() {

@@ -4,8 +4,10 @@
 #include <atomic>
 #include <chrono>
 #include <mutex>
+#include <vector>
 
 #include "maintenance/prefix_trimmer.hpp"
+#include "varve/detail/recovery/tail_search.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -15,8 +17,8 @@ class Reclaimer {
   Reclaimer(VersionSet& versions, Appender& appender, Sealer& sealer, PrefixTrimmer& trimmer)
       : versions_(versions), appender_(appender), sealer_(sealer), trimmer_(trimmer) {}
 
-  // After opening: finds the tails, and renews the reserve as far as the disk allows.
-  void recover();
+  // After opening: takes over the tails, and renews the reserve as far as the disk allows.
+  void recover(const std::vector<TailedSegment>& tails);
 
   // Whether there are removed records or files that free_some() must see to.
   bool has_work();

@@ -10,6 +10,7 @@
 #include "maintenance/start_file.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/store/checked_write.hpp"
 #include "varve/detail/version/edits.hpp"
 
 namespace varve::inline v0::detail {
@@ -37,7 +38,30 @@ bool extend_index(const LogCore& core, const SegmentWriter& writer, const Segmen
          (*file)->write_at({0}, wanted.first(index_header_bytes));
 }
 
+// A page that a stream has left partly filled stays large in the cache, also in a shortened file, and
+// each sync of the next writer would write all of it. A direct write after the end takes it out of
+// the cache, even where readers have mapped it.
+void evict_large_page(SegmentWriter& writer, Position end) {
+  if (!writer.space().is_large(end)) return;
+  const SegmentFile& file = *writer.shared_file();
+  file.mapping->finish();  // without direct I/O, only unmapped pages go
+  const std::byte zero{};
+  (void)write_pages(*file.file, end, {&zero, 1});
+}
+
 }  // namespace
+
+// The last writer dropped the cache when it sealed a segment, so not before the last one began.
+void Sealer::recover(std::uint64_t recovered_bytes) {
+  const MutexLock lock(versions_.locks.change);
+  const auto list = core_.current.list();
+  const std::uint64_t end = appender_.end().next_position;
+  const std::uint64_t known =
+      std::min(end - std::min(end, recovered_bytes),
+               list->sealed.empty() ? 0 : list->sealed.back().base_position);
+  cached_from_ = known - std::min(known, core_.options.page_cache_bytes.value_or(0));
+  if (recovered_bytes != 0) drop_old_cache();
+}
 
 Result<void> Sealer::seal_rolled() {
   std::optional<Synced> synced;
@@ -181,7 +205,9 @@ Result<void> Sealer::mark_clean() {
     // The next frame's header stays, because tailers look there for more.
     StorageFile& file = *active->shared_file()->file;
     auto trimmed = active->erase_old(/*is_final=*/true);
-    if (trimmed) trimmed = file.resize(whole_pages(active->position().value + frame_header_bytes));
+    const Position end{whole_pages(active->position().value + frame_header_bytes)};
+    if (trimmed) evict_large_page(*active, end);
+    if (trimmed) trimmed = file.resize(end.value);
     // The sync of the last frame has covered that header, and only zeros follow it. But a recovered
     // replica may have just got the header, and old bytes must not return to a reused file.
     const bool needs_sync = core_.replicated || active->shared_file()->header.is_reused();
@@ -214,7 +240,7 @@ void Sealer::drop_old_cache() {
   const auto list = core_.current.list();
   const SegmentTable& sealed = list->sealed;
   const std::size_t dropped = sealed.count_before(
-      [from = cached_from_](const SegmentMeta& meta) { return meta.base_position < from; });
+      [from = cached_from_](const SegmentMeta& meta) { return meta.next_position() <= from; });
   for (SegmentTable::Iterator next(sealed, dropped); next != sealed.end(); ++next) {
     const std::uint64_t after = (*next).next_position();
     if (after > end - *keep) return;

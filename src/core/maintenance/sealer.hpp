@@ -23,10 +23,11 @@ class Sealer {
   static constexpr std::size_t rolled_lag_max = 32;
 
   Sealer(VersionSet& versions, Appender& appender)
-      : versions_(versions),
-        core_(versions.core),
-        appender_(appender),
-        cached_from_(appender.end().next_position) {}
+      : versions_(versions), core_(versions.core), appender_(appender) {}
+
+  // After opening: continues to drop the page cache where the last writer has stopped. Recovery has
+  // sealed the last `recovered_bytes` of the log.
+  void recover(std::uint64_t recovered_bytes);
 
   // Seals the segments that were rolled before the call.
   Result<void> seal_rolled();
@@ -77,7 +78,7 @@ class Sealer {
   std::atomic<int> sealing_{0};  // threads in sync_and_commit()
   EventCount sealed_;
   // The page cache was dropped up to this position in the log.
-  std::uint64_t cached_from_ VARVE_GUARDED_BY(versions_.locks.change);
+  std::uint64_t cached_from_ VARVE_GUARDED_BY(versions_.locks.change) = 0;
 };
 
 }  // namespace varve::inline v0::detail

@@ -224,20 +224,26 @@ Result<void> Follower::sync_if_abandoned() {
   return {};
 }
 
+// One that cannot be read now, for want of a descriptor perhaps, says nothing. If there is none, or
+// it is another log's, all of this one was removed.
+std::optional<Follower::Listed> Follower::load_listed(const LogCore& core) {
+  const auto loaded = load_manifest(*core.storage);
+  if (!loaded.has_value()) return std::nullopt;
+  const std::optional<Manifest>& manifest = *loaded;
+  if (!manifest || manifest->log != core.log) return Listed();
+  Listed listed{manifest->generation, manifest->next_segment_id};
+  for (const SegmentMeta& meta : manifest->segments) listed.ids.insert(meta.id);
+  return listed;
+}
+
 Deadline Follower::close_removed() {
-  const auto manifest = load_manifest(*core_.storage);
-  // One that cannot be read now, for want of a descriptor perhaps, says nothing. If there is none,
-  // or it is another log's, all of this one was removed.
-  const bool unknown = !manifest.has_value();
-  const bool ours = !unknown && *manifest && (*manifest)->log == core_.log;
-  std::unordered_set<std::uint64_t> listed;
-  if (ours)
-    for (const SegmentMeta& meta : (*manifest)->segments) listed.insert(meta.id);
+  if (!listed_ || !has_generation(*core_.storage, core_.log, listed_->generation))
+    listed_ = load_listed(core_);
   return core_.segments.close_removed([&](std::uint64_t id) {
     // The writer lists a segment some time after it has begun it, but for one that it made by
     // compacting.
-    const bool begun = (id & compacted_id) == 0 && ours && id >= (*manifest)->next_segment_id;
-    return unknown || listed.contains(id) || begun;
+    return !listed_ || listed_->ids.contains(id) ||
+           ((id & compacted_id) == 0 && id >= listed_->next_segment_id);
   });
 }
 

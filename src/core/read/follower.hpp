@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <unordered_set>
 
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/recovery/recovery.hpp"
@@ -38,13 +39,21 @@ class Follower final : public Refresher {
   void pause(std::uint64_t end, std::chrono::microseconds longest) override;
 
   // Closes the segments that the writer has removed since, but for those that somebody reads, even
-  // if nobody looks for news. Returns when to be called again. Any thread.
+  // if nobody looks for news. Returns when to be called again. One thread at a time.
   Deadline close_removed();
 
   Epoch epoch() const override;
   SegmentMeta active_meta();  // of the growing segment; it ends after its last complete frame
 
  private:
+  // What close_removed() needs of a manifest.
+  struct Listed {
+    std::uint64_t generation = ~std::uint64_t{0};
+    std::uint64_t next_segment_id = ~std::uint64_t{0};
+    std::unordered_set<std::uint64_t> ids{};
+  };
+
+  static std::optional<Listed> load_listed(const LogCore& core);
   static Result<void> map_whole(const TailSegment& segment);
   void follow(TailSegment segment, SegmentList& list);
   void follow_and_publish(TailSegment segment, std::shared_ptr<SegmentList> list);
@@ -68,6 +77,7 @@ class Follower final : public Refresher {
   void publish_marks() noexcept;
 
   LogCore& core_;
+  std::optional<Listed> listed_;  // at the last close_removed()
   mutable std::mutex mutex_;
   std::uint64_t generation_ = 0;       // of the manifest that was last read
   std::uint64_t next_segment_id_ = 0;  // by that manifest

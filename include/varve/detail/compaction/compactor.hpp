@@ -36,6 +36,7 @@ namespace varve::inline v0::detail {
 enum class Pace : std::uint8_t {
   free,
   limited,  // to Compaction::bytes_per_second
+  closing,  // free, and goes on although the log is closed
 };
 
 inline Error suspended_for_image() {
@@ -97,11 +98,11 @@ class Compactor {
   // Writes what is left of a group. The file stays even if that fails.
   Result<Rewritten> rewrite(const Group& group);
 
-  // Call it when all groups are replaced. Returns when the first of what is kept expires.
-  std::optional<std::int64_t> finish() {
-    judge_.batches().finish(std::min(map_end_, left_alone_from_));
-    return judge_.next_expiry_ms();
-  }
+  // When the first of what is kept expires.
+  std::optional<std::int64_t> next_expiry_ms() const noexcept { return judge_.next_expiry_ms(); }
+
+  // Call it when all groups are replaced.
+  void finish() { judge_.batches().finish(std::min(map_end_, left_alone_from_)); }
 
  private:
   // What is left of a segment, and whether that differs from what there is.
@@ -188,11 +189,12 @@ inline Result<void> Compactor::spent(std::uint64_t bytes) {
   done_bytes_ += bytes;
   if (progress_) progress_(std::min(done_bytes_, total_bytes_), total_bytes_);
   for (;;) {
-    if (core_.closed.load())
+    if (core_.closed.load() && pace_ != Pace::closing)
       return Error(Errc::closed, "compaction stopped because the log was closed");
     if (core_.failure.happened()) return core_.failure.answer();
     if (core_.compaction_suspended.load()) return suspended_for_image();
-    if (pace_ == Pace::free || how_.bytes_per_second == 0 || core_.compactions_waiting.load() > 0)
+    if (pace_ != Pace::limited || how_.bytes_per_second == 0 ||
+        core_.compactions_waiting.load() > 0)
       return {};
     const std::chrono::duration<double> least(static_cast<double>(done_bytes_) /
                                               static_cast<double>(how_.bytes_per_second));

@@ -15,6 +15,9 @@ class ExpirySchedule {
   using Millis = std::chrono::milliseconds;
 
  public:
+  // `stored_ms` is pass_ms() of an earlier writer.
+  explicit ExpirySchedule(std::int64_t stored_ms = no_time) noexcept : stored_ms_(stored_ms) {}
+
   // After a pass over all that earlier ones have seen. `expiry_ms` is the earliest of what it kept.
   // Each pass reads the whole log, so expiries that follow closely share one.
   void note_pass(std::optional<std::int64_t> expiry_ms, Millis retention, std::int64_t now_ms,
@@ -25,14 +28,22 @@ class ExpirySchedule {
     if (expiry_ms) delay_ = std::max({age_at(*expiry_ms, now_ms), retention / 4, 10 * took});
   }
 
-  // The time until a pass is due, or nullopt if nothing expires. Expiries are not stored, so one
-  // pass has to find them after the log is opened, and after `retention` has changed.
+  // When that pass is due, or no_time.
+  std::int64_t pass_ms() const noexcept {
+    if (!delay_) return no_time;
+    const std::int64_t since_ms = std::max<std::int64_t>(since_ms_, 0);
+    return since_ms + std::min<std::int64_t>(delay_->count(), Millis::max().count() - since_ms);
+  }
+
+  // The time until a pass is due, or nullopt if nothing expires. Other settings may let more expire,
+  // so one pass has to look after the log is opened, and after `retention` has changed.
   std::optional<Millis> wait(Millis retention, std::int64_t now_ms) {
     constexpr Millis first_delay_max = std::chrono::minutes(10);
     if (retention_ != retention) {
       retention_ = retention;
       since_ms_ = now_ms;
       delay_ = std::min(retention, first_delay_max);
+      if (stored_ms_ != no_time) delay_ = std::min(*delay_, age_at(stored_ms_, now_ms));
     }
     if (!delay_) return std::nullopt;
     since_ms_ = std::min(since_ms_, now_ms);  // the clock may have been set back
@@ -40,6 +51,7 @@ class ExpirySchedule {
   }
 
  private:
+  std::int64_t stored_ms_;
   std::optional<Millis> retention_{};
   std::int64_t since_ms_ = 0;
   std::optional<Millis> delay_{};

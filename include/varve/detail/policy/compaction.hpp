@@ -36,6 +36,18 @@ struct Due {
 
 Due due(const Compaction& compaction, const CompactionInput& input);
 
+// What a closing writer owes to compaction.
+struct ClosingDebt {
+  std::uint64_t appended_bytes = 0;
+  bool has_rolled = false;
+};
+
+// How many of the segments of a due pass closing compacts: the most that are in proportion to the
+// debt, and dirty enough for a pass of their own. Any pass reads all that was cleaned before, so it
+// cannot be split further. If that alone is too much, it falls to a writer that has rolled a segment.
+std::size_t closing_share(const Compaction& compaction, std::span<const SegmentMeta> sealed,
+                          std::uint64_t cleaned, const ClosingDebt& debt) noexcept;
+
 // The share of the bytes of these segments that was not looked at; of one that was looked at in
 // part, all of it.
 double dirty_ratio(std::span<const SegmentMeta> sealed, std::uint64_t cleaned) noexcept;
@@ -96,6 +108,23 @@ inline Due due(const Compaction& compaction, const CompactionInput& input) {
       look_again_in(compaction.max_lag - age);
   }
   return found;
+}
+
+inline std::size_t closing_share(const Compaction& compaction, std::span<const SegmentMeta> sealed,
+                                 std::uint64_t cleaned, const ClosingDebt& debt) noexcept {
+  const std::uint64_t bytes_max = (1u << 20) + 4 * debt.appended_bytes;
+  std::size_t share = 0;
+  std::uint64_t all = 0;
+  std::uint64_t dirty = 0;
+  for (std::size_t i = 0; i < sealed.size(); ++i) {
+    all += sealed[i].end_position;
+    if (sealed[i].end_offset > cleaned) dirty += sealed[i].end_position;
+    if (all > bytes_max && (share != 0 || !debt.has_rolled)) break;
+    const double ratio = static_cast<double>(dirty) / static_cast<double>(all);
+    if ((dirty != 0 && ratio >= compaction.min_dirty_ratio) || i + 1 == sealed.size())
+      share = i + 1;
+  }
+  return share;
 }
 
 inline std::chrono::milliseconds back_off(std::uint64_t failures) noexcept {

@@ -29,7 +29,16 @@ class Pins {
   }
   void remove(Place place) noexcept {
     const std::lock_guard lock(mutex_);
+    const std::uint64_t offset = place->offset.load();
+    released_ = std::min(offset, released_.value_or(offset));
     pins_.erase(place);
+  }
+
+  // Holds for good what any removed pin held last. Pins are often destroyed just before their log,
+  // and that must not let closing delete their records.
+  void restore_released() {
+    const std::lock_guard lock(mutex_);
+    if (released_) pins_.emplace_back(*released_, false);
   }
 
   // One thread at a time for each place. A subscription calls it for every record, so it takes no
@@ -59,6 +68,7 @@ class Pins {
  private:
   mutable std::mutex mutex_;  // of the list; never held for long
   std::list<Entry> pins_;
+  std::optional<std::uint64_t> released_;
 };
 
 }  // namespace varve::inline v0::detail

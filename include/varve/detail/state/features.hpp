@@ -17,7 +17,8 @@ enum class Slot : std::uint8_t { replica, async, compaction };
 enum class CloseStep : std::uint8_t {
   refuse,  // accept no more calls
   drain,   // finish what was accepted; the log still takes appends
-  finish,  // the appender is closed and the log's tasks are stopped; leave the files alone now
+  finish,  // the appender is closed and the log's tasks are stopped; stop what others began
+  upkeep,  // only for compaction, at the very end: do this writer's share of a due pass
 };
 
 // The log holds none of its locks when it calls these.

@@ -55,6 +55,7 @@ struct VersionEdit : FactsEdit {
   std::optional<std::uint32_t> epoch{};
   std::optional<std::optional<CheckpointMeta>> checkpoint{};
   std::optional<std::uint64_t> cleaned_offset{};
+  std::optional<std::int64_t> expiry_pass_ms{};
   std::uint64_t compared_offset = 0;  // raises that of the manifest
   std::optional<PrefixEnd> prefix{};
 
@@ -104,6 +105,7 @@ inline ManifestFacts apply_facts(ManifestFacts facts, const VersionEdit& edit) {
   facts.start_offset = edit.start.value_or(facts.start_offset);
   facts.checkpoint = edit.checkpoint.value_or(facts.checkpoint);
   facts.cleaned_offset = edit.cleaned_offset.value_or(facts.cleaned_offset);
+  facts.expiry_pass_ms = edit.expiry_pass_ms.value_or(facts.expiry_pass_ms);
   if (edit.prefix) {
     facts.prefix_sequence = edit.prefix->sequence;
     facts.prefix_offset = edit.prefix->offset;
