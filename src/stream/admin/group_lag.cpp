@@ -10,6 +10,7 @@
 #include "stream/admin/topic_replication.hpp"
 #include "stream/admin/topic_report.hpp"
 #include "stream/base/executor.hpp"
+#include "stream/group/consumer_protocol.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
 
@@ -37,17 +38,6 @@ PartitionLag lag_of(const CommittedOffset& committed, const GroupPositions& grou
           : lag_from(committed.offset, partition);
   return {committed.partition, committed.offset, partition.high_watermark, lag,
           std::min(lag, partition.held_back())};
-}
-
-std::set<std::string> topics_of_members(const GroupDescription& group) {
-  std::set<std::string> topics;
-  if (group.protocol_type != "consumer") return topics;
-  for (const MemberDescription& member : group.members) {
-    for (const TopicPartition& id : assignment_in(group, member)) topics.insert(id.topic);
-    if (const auto subscribed = decode_subscription(member.metadata))
-      topics.insert(subscribed->begin(), subscribed->end());
-  }
-  return topics;
 }
 
 // Adds the other partitions of `topics`, and of the topics that have an offset.
@@ -102,7 +92,10 @@ void fetch_group_positions(Service& service, const std::string& name, Done<Group
       GroupPositions all{std::move(group), std::move(offsets)};
       if (all.description.protocol_type == "share")
         return add_share_progress(service, name, std::move(all), done);
-      add_uncommitted(service.catalog(), topics_of_members(all.description), all.committed);
+      std::set<std::string> topics;
+      if (all.description.protocol_type == "consumer")
+        topics = topics_of_members(all.description.members);
+      add_uncommitted(service.catalog(), std::move(topics), all.committed);
       done(std::move(all));
     });
   };

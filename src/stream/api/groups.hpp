@@ -189,7 +189,7 @@ struct GroupDescription {
 
   void fields(auto& io) {
     io(group, error, state, protocol_type, protocol, generation, members);
-    io.since(6, idle_ms);
+    io.since(protocol_level_idle_groups, idle_ms);
   }
 };
 

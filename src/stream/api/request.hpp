@@ -19,6 +19,8 @@ namespace varve::inline v0::stream {
 // The protocol level of resent jobs that only their queue gets, and of topics that delete finished
 // jobs.
 inline constexpr std::uint8_t protocol_level_queues = 6;
+// The protocol level of packed offsets, and of a group's idle time.
+inline constexpr std::uint8_t protocol_level_idle_groups = 6;
 
 enum class Owner : std::uint8_t {
   coordinator,

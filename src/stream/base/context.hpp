@@ -16,6 +16,7 @@
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/base/finding_board.hpp"
+#include "stream/base/log_event.hpp"
 #include "stream/base/node_capacity.hpp"
 #include "stream/base/turns.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -84,10 +85,7 @@ struct Context {
   }
 
   void log(LogLevel level, std::string_view event, std::initializer_list<LogField> fields) const {
-    if (!options.logger || level < options.logger->level()) return;
-    (void)detail::guarded([&] {
-      options.logger->log({level, event, {fields.begin(), fields.size()}});
-    });
+    log_to(options, level, event, fields);
   }
 };
 

@@ -1,13 +1,13 @@
 #include "stream/client/declared_topics.hpp"
 
 #include <algorithm>
-#include <span>
 
 #include <fmt/format.h>
 
 #include "common/text.hpp"
 #include "stream/api/service.hpp"
 #include "stream/base/finding_board.hpp"
+#include "stream/base/log_event.hpp"
 #include "stream/node/local_node.hpp"
 #include "stream/topic/deletion_warnings.hpp"
 #include "stream/topic/topic_rules.hpp"
@@ -79,12 +79,6 @@ bool decides_deletion(std::string_view setting) {
          setting.ends_with(".compaction.lag.ms") || setting == "cleanup.policy";
 }
 
-void log_declaration(const Catalog& catalog, LogLevel level, std::string_view event,
-                     std::span<const LogField> fields) {
-  const auto& logger = catalog.options().logger;
-  if (logger && logger->level() <= level) logger->log({level, event, fields});
-}
-
 // Only an error that a retry can end is returned. After others, the difference is a finding.
 Result<void> apply_if_harmless(Catalog& catalog, const std::string& name, TopicConfig changes) {
   const TopicPtr topic = catalog.topic(name);
@@ -102,8 +96,8 @@ Result<void> apply_if_harmless(Catalog& catalog, const std::string& name, TopicC
   if (!status.ok())
     return catalog.cluster() && is_retriable(status.code) ? status.result() : Result<void>();
   for (const auto& [setting, value] : changes) {
-    const LogField fields[] = {{"topic", name}, {"setting", setting}, {"value", value}};
-    log_declaration(catalog, LogLevel::info, "declared_topic_changed", fields);
+    log_to(catalog.options(), LogLevel::info, "declared_topic_changed",
+           {{"topic", name}, {"setting", setting}, {"value", value}});
   }
   return {};
 }
@@ -149,9 +143,9 @@ void log_declared_differences(const Catalog& catalog, const TopicMetadata& topic
                              std::to_string(topic.partitions.size())});
   }
   for (const auto& [setting, declared, actual] : all) {
-    const LogField fields[] = {
-        {"topic", topic.name}, {"setting", setting}, {"declared", declared}, {"actual", actual}};
-    log_declaration(catalog, LogLevel::warn, "declared_topic_differs", fields);
+    log_to(
+        catalog.options(), LogLevel::warn, "declared_topic_differs",
+        {{"topic", topic.name}, {"setting", setting}, {"declared", declared}, {"actual", actual}});
   }
 }
 

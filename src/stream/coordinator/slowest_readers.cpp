@@ -8,21 +8,11 @@
 #include <utility>
 
 #include "stream/coordinator/coordinator_shard.hpp"
+#include "stream/group/consumer_protocol.hpp"
 #include "stream/share/resend_group.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
-
-std::set<std::string> topics_of_members(const std::vector<MemberDescription>& members) {
-  std::set<std::string> topics;
-  for (const MemberDescription& member : members) {
-    if (const auto subscribed = decode_subscription(member.metadata))
-      topics.insert(subscribed->begin(), subscribed->end());
-    if (const auto assigned = decode_assignment(member.assignment))
-      for (const TopicPartition& one : *assigned) topics.insert(one.topic);
-  }
-  return topics;
-}
 
 // Any thread.
 class ReaderSearch : public std::enable_shared_from_this<ReaderSearch> {

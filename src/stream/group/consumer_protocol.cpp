@@ -88,4 +88,15 @@ std::string encode_assignment(std::vector<TopicPartition> partitions) {
   return out.count(0).take();
 }
 
+std::set<std::string> topics_of_members(const std::vector<MemberDescription>& members) {
+  std::set<std::string> topics;
+  for (const MemberDescription& member : members) {
+    if (const auto subscribed = decode_subscription(member.metadata))
+      topics.insert(subscribed->begin(), subscribed->end());
+    if (const auto assigned = decode_assignment(member.assignment))
+      for (const TopicPartition& one : *assigned) topics.insert(one.topic);
+  }
+  return topics;
+}
+
 }  // namespace varve::inline v0::stream

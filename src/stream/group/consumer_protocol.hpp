@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,5 +26,8 @@ struct ClassicAssignment {
 
   static std::optional<ClassicAssignment> decode(std::string_view encoded);
 };
+
+// The topics that the members of a consumer group subscribe to or are assigned.
+std::set<std::string> topics_of_members(const std::vector<MemberDescription>& members);
 
 }  // namespace varve::inline v0::stream

@@ -5,10 +5,10 @@
 #include <mutex>
 
 #include "stream/base/executor.hpp"
+#include "stream/base/log_event.hpp"
 #include "stream/share/dead_letter_copier.hpp"
 #include "stream/share/resend_group.hpp"
 #include "stream/share/share_batches.hpp"
-#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -361,14 +361,12 @@ void ShareSession::acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors
 // Trimming a dead-letter topic is the way to discard letters.
 void ShareSession::note_deleted(const DeletedShares& deleted) {
   if (ref_.group.starts_with(resend_group_prefix)) return;
-  const auto& logger = service_.options().logger;
-  const LogField fields[] = {{"group", ref_.group},
-                             {"topic", deleted.partition.topic},
-                             {"partition", std::int64_t{deleted.partition.partition}},
-                             {"offset", deleted.begin},
-                             {"end_offset", deleted.end}};
-  if (logger && logger->level() <= LogLevel::warn)
-    detail::guarded([&] { logger->log({LogLevel::warn, "share_records_deleted", fields}); });
+  log_to(service_.options(), LogLevel::warn, "share_records_deleted",
+         {{"group", ref_.group},
+          {"topic", deleted.partition.topic},
+          {"partition", std::int64_t{deleted.partition.partition}},
+          {"offset", deleted.begin},
+          {"end_offset", deleted.end}});
   const std::lock_guard lock(deleted_mutex_);
   const auto known = std::ranges::find(deleted_, deleted.partition, &DeletedShares::partition);
   if (known == deleted_.end()) return deleted_.push_back(deleted);

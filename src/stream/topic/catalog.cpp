@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/base/log_event.hpp"
 #include "stream/topic/broker_settings.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_rules.hpp"
-#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -33,11 +33,10 @@ void Catalog::apply_declaration(CreateTopicRequest& request) const {
   if (declared == declared_.end()) return;
   const auto note = [&](std::string_view setting, const std::string& kept,
                         const std::string& asked) {
-    const auto& logger = options_.logger;
-    if (request.validate_only || !logger || logger->level() > LogLevel::warn) return;
-    const LogField fields[] = {
-        {"topic", request.name}, {"setting", setting}, {"declared", kept}, {"requested", asked}};
-    detail::guarded([&] { logger->log({LogLevel::warn, "declared_topic_enforced", fields}); });
+    if (request.validate_only) return;
+    log_to(
+        options_, LogLevel::warn, "declared_topic_enforced",
+        {{"topic", request.name}, {"setting", setting}, {"declared", kept}, {"requested", asked}});
   };
   const auto set_count = [&](std::string_view setting, std::int32_t& count, std::int32_t kept) {
     if (kept <= 0 || count == kept) return;
