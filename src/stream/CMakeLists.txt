@@ -121,8 +121,8 @@ set(sources
     node/local_catalog.cpp
     node/local_node.cpp
     node/node_findings.cpp
+    node/hold_keeper.cpp
     node/hold_verdicts.cpp
-    node/queue_holds.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp

@@ -64,7 +64,7 @@ TEST_CASE("cluster disk: a commit that a restore may undo is not evicted", "[clu
     rig.members.start();
     rig.members.settle();
   }
-  rig.fill();
+  rig.write_until_held_by(HoldKind::restore_window);
   CHECK(rig.events("disk_records_deleted") == 0);
   CHECK(rig.read().front() == "recent");
 }
@@ -91,6 +91,8 @@ TEST_CASE("cluster disk: a leader refuses what its followers cannot store", "[cl
   }));
   CHECK(comes_true([&] { return rig.offer(batch_of({"x"})).message.starts_with("too few"); }));
   CHECK(client.end(true) == Errc::none);
+  REQUIRE(rig.ask(DeleteRecords{{"t", 0}, -1}).status.ok());
+  rig.write_mib(1);
 }
 
 }  // namespace

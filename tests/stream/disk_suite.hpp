@@ -72,6 +72,13 @@ struct DiskRig : ServiceCalls {
     }));
     return stored;
   }
+
+  // Writes to "t" until a hold of that kind refuses it.
+  void write_until_held_by(HoldKind kind) {
+    const std::string named = "a hold of the kind " + std::string(rule_of(kind).name);
+    REQUIRE(
+        comes_true([&] { return offer(quarter_mib).message.find(named) != std::string::npos; }));
+  }
 };
 
 inline void check_full_disk(DiskRig& rig) {

@@ -82,6 +82,15 @@ TEST_CASE("disk: each remedy frees a full directory", "[stream][disk]") {
   suite::check_disk_remedies(rig);
 }
 
+TEST_CASE("disk: a full directory takes records under a higher limit", "[stream][disk]") {
+  LocalDisk rig(suite::small_disk);
+  rig.create();
+  rig.fill();
+  CHECK(rig.offer(rig.quarter_mib).message.ends_with("raise the limit"));
+  rig.restart({2 * suite::disk_limit});
+  rig.write_mib(4);
+}
+
 TEST_CASE("disk: retention.bytes bounds the files", "[stream][disk]") {
   LocalDisk rig({});
   suite::check_retention_bounds_space(rig);
@@ -168,6 +177,19 @@ TEST_CASE("disk: a backup waits if its copy would take the producers' space", "[
   CHECK(rig.held(HoldKind::backup_copy).bytes < 1'500'000);
 }
 
+TEST_CASE("disk: a backup that waits for space goes on when some is freed", "[stream][disk]") {
+  const auto device = std::make_shared<SharedDevice>();
+  device->has_links = false;
+  LocalDisk rig({}, device);
+  rig.create();
+  rig.write_mib(5);
+  device->left_max = 16u << 20;  // the reserve is 8 MiB
+  rig.restart({});
+  CHECK(rig.back_up(BackupAction::prepare, "t") == Errc::request_timed_out);
+  device->left_max = UINT64_MAX;
+  CHECK(comes_true([&] { return rig.back_up(BackupAction::prepare, "t") == Errc::none; }));
+}
+
 TEST_CASE("disk: callers share one listing of the holds, and syncs go on", "[stream][disk]") {
   constexpr int callers = 40;
   const auto device = std::make_shared<SharedDevice>();
@@ -202,15 +224,20 @@ TEST_CASE("disk: an open transaction is listed, and never yields", "[stream][dis
   TransactionalClient client(rig, "id");
   client.write("open");
   rig.clock->advance(5s);
-  rig.fill();
+  rig.write_until_held_by(HoldKind::transaction);
+  // Another topic takes the rest, and keeps it.
+  rig.create("state", 1, {{"cleanup.policy", "compact"}});
+  std::string refusal;
+  REQUIRE(comes_true([&] {
+    refusal = rig.offer(rig.quarter_mib, {"state", 0}).message;
+    return refusal.find("a hold of the kind transaction") != std::string::npos;
+  }));
   const Hold hold = rig.held(HoldKind::transaction);
   CHECK(hold.topic == "t");
   CHECK(hold.owner.starts_with("producer "));
   CHECK(hold.bytes == rig.held(HoldKind::retention).bytes);
   CHECK(hold.age == Millis(5000));
   CHECK(comes_true([&] { return rig.findings("disk-held") == 1; }));
-  const std::string refusal = rig.offer(rig.quarter_mib).message;
-  CHECK(refusal.find("a hold of the kind transaction") != std::string::npos);
   CHECK(refusal.find(hold.owner) == std::string::npos);
   CHECK(rig.offset(ListOffset::earliest).offset == 0);
   REQUIRE(client.end(true) == Errc::none);
@@ -317,6 +344,16 @@ TEST_CASE("disk: another program that fills the volume costs no records", "[stre
   rig.write_mib(1);
   CHECK(rig.read().size() == 12);
   CHECK(comes_true([&] { return reserved_mib() == 2; }));
+}
+
+TEST_CASE("disk: a full volume takes records when space is added", "[stream][disk]") {
+  const auto device = std::make_shared<SharedDevice>();
+  LocalDisk rig({}, device);
+  rig.create();
+  device->left_max = 0;
+  CHECK(comes_true([&] { return rig.offer(batch_of({"a"})).message.ends_with("add space"); }));
+  device->left_max = UINT64_MAX;
+  rig.write_mib(1);
 }
 
 TEST_CASE("disk: a directory above a new limit keeps its producers' order", "[stream][disk]") {

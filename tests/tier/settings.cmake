@@ -13,7 +13,8 @@ else()
   set_source_files_properties(tier/damage_test.cpp tier/outage_test.cpp tier/recovery_test.cpp
                               tier/lagging_replica_test.cpp tier/replica_disposal_test.cpp
                               tier/late_fork_test.cpp tier/restore_test.cpp
-                              tier/holds_test.cpp tier/claim_test.cpp tier/head_test.cpp tier/time_range_test.cpp
+                              tier/holds_test.cpp tier/hold_remedy_test.cpp
+                              tier/claim_test.cpp tier/head_test.cpp tier/time_range_test.cpp
                               PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 if(NOT TARGET varve_cluster)

@@ -41,7 +41,9 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.retry_rules = [this](const std::string& group) {
     return stream::group_settings(catalog_, group).retry_rules();
   };
-  ports.may_pack = [this] { return views().metadata()->level() >= 6; };
+  ports.may_pack = [this] {
+    return views().metadata()->level() >= stream::protocol_level_idle_groups;
+  };
   ports.find_start = std::bind_front(&Peers::find_start, &peers_);
   ports.metadata_position = [this] { return views().metadata()->position(); };
   ports.sync_metadata = [this](Done<Status> done) {
@@ -188,7 +190,7 @@ Result<void> ClusterNode::open() {
     return partitions;
   };
   VARVE_TRY(stream::start_disk_keeper(
-      context_, {evictable, [this] { return holds(); }, partition_ports_.review_queues}));
+      context_, {evictable, [this] { return holds(); }, partition_ports_.review_holds}));
   schedule_maintenance();
   return agent_.start([this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     if (!from.empty() && !request.empty() && request.front() == Peers::tag)

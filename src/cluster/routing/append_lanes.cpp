@@ -244,6 +244,17 @@ void AppendLanes::restart_sequence(Lane& lane) {
   if (std::exchange(lane.producer, {}).id == producer_id_) producer_id_ = -1;
 }
 
+// Dead letters and resent jobs may end the shortage of space for which the first batch waits. They
+// go without the lane's producer, whose sequence has to wait for that batch.
+void AppendLanes::let_jobs_overtake(Lane& lane) {
+  take_waiting(lane);
+  for (Pending& batch : lane.sending)
+    if (batch.request.purpose != stream::Purpose::records && batch.kind == Pending::Kind::anonymous)
+      batch.kind = Pending::Kind::overtaking;
+  std::stable_partition(lane.sending.begin(), lane.sending.end(),
+                        [](const Pending& one) { return one.kind == Pending::Kind::overtaking; });
+}
+
 void AppendLanes::retry(const LanePtr& lane, const Status& why, bool is_final) {
   // To a caller, broker_not_available means that its own broker is closed.
   const Status status = !is_final && why.code == Errc::broker_not_available
@@ -253,6 +264,7 @@ void AppendLanes::retry(const LanePtr& lane, const Status& why, bool is_final) {
   for (const auto now = Clock::now();
        !batches.empty() && (is_final || batches.front().deadline <= now); batches.pop_front())
     finish(*lane, batches.front(), {status});
+  if (why.code == Errc::storage_error && !batches.empty()) let_jobs_overtake(*lane);
   router_.later(backoff(lane->failures++), [self = shared_from_this(), lane] { self->pump(lane); });
 }
 

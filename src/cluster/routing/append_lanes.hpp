@@ -30,6 +30,7 @@ class AppendLanes : public std::enable_shared_from_this<AppendLanes> {
     enum class Kind : std::uint8_t {
       anonymous,   // it has no producer
       stamped,     // it has the lane's
+      overtaking,  // it has none, and has passed stamped batches
       idempotent,  // it has the caller's
       malformed,   // the leader will say how
     };
@@ -70,6 +71,7 @@ class AppendLanes : public std::enable_shared_from_this<AppendLanes> {
   static bool is_stamped(const Pending& batch) { return batch.kind == Pending::Kind::stamped; }
   void on_results(const LanePtr& lane, std::vector<stream::ProduceResult> results);
   void restart_sequence(Lane& lane);
+  void let_jobs_overtake(Lane& lane);
   void retry(const LanePtr& lane, const Status& why, bool is_final);
   void finish(Lane& lane, Pending& batch, stream::ProduceResult result);
   void drop_unused_lanes();

@@ -53,7 +53,6 @@ class VARVE_EXPORT DiskBudget {
   std::int64_t reserve() const { return reserve_; }
   // The last part of available(): eviction keeps it free, and holds must not take it.
   std::int64_t headroom() const { return std::min(capacity_ / 10, std::int64_t{4} << 30); }
-  bool is_low() const { return available() < headroom(); }
   // Below this, the holds are asked to give way.
   bool is_tight() const { return available() < headroom() * 5 / 4; }
 

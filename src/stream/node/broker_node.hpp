@@ -13,7 +13,7 @@
 #include "stream/base/broker_clock.hpp"
 #include "stream/base/context.hpp"
 #include "stream/base/timed_store.hpp"
-#include "stream/node/queue_holds.hpp"
+#include "stream/node/hold_keeper.hpp"
 #include "stream/partition/partition.hpp"
 
 namespace varve::inline v0::stream {
@@ -59,16 +59,16 @@ class VARVE_EXPORT BrokerNode {
       : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {
     if (auto& store = context_.options.tier.store)
       store = make_timed_store(store, context_.outcomes);
-    partition_ports_.add_queue_holds = std::bind_front(&QueueHolds::add_to, &queue_holds_);
-    partition_ports_.queue_use = std::bind_front(&QueueHolds::use_of, &queue_holds_);
-    partition_ports_.review_queues = std::bind_front(&QueueHolds::hurry, &queue_holds_);
+    partition_ports_.add_queue_holds = std::bind_front(&HoldKeeper::add_to, &hold_keeper_);
+    partition_ports_.queue_use = std::bind_front(&HoldKeeper::use_of, &hold_keeper_);
+    partition_ports_.review_holds = std::bind_front(&HoldKeeper::hurry, &hold_keeper_);
   }
 
   Holds holds_in(const std::vector<std::shared_ptr<Partition>>& partitions) {
     Holds all;
     for (const auto& partition : partitions) partition->list_holds(all);
     backups_.list_holds(all);
-    queue_holds_.list_holds(all);
+    hold_keeper_.list_holds(all);
     return all;
   }
 
@@ -77,7 +77,7 @@ class VARVE_EXPORT BrokerNode {
     repeat(context_.options.expiration_interval, &BrokerNode::expire);
     repeat(std::chrono::seconds(5), &BrokerNode::close_idle_files);
     repeat(std::chrono::seconds(1), &BrokerNode::review);
-    repeat(QueueHolds::interval, &BrokerNode::follow_queues);
+    repeat(HoldKeeper::interval, &BrokerNode::review_holds);
     if (context_.clock) repeat(std::chrono::seconds(5), &BrokerNode::report_clock);
   }
   virtual void expire() = 0;
@@ -89,7 +89,7 @@ class VARVE_EXPORT BrokerNode {
  private:
   void report_clock() { context_.clock->report(context_); }
 
-  void follow_queues() { queue_holds_.review(); }
+  void review_holds() { hold_keeper_.review(); }
 
   void review() {
     const std::unique_lock lock(review_mutex_, std::try_to_lock);
@@ -108,7 +108,7 @@ class VARVE_EXPORT BrokerNode {
   }
 
   BackupServer backups_{context_};
-  QueueHolds queue_holds_{*this, context_};
+  HoldKeeper hold_keeper_{*this, context_};
   std::mutex review_mutex_;
   Task review_;
 };

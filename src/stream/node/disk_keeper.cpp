@@ -181,7 +181,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
     findings_.set(findings_of_holds(largest));
     if (!is_tight()) return finish_pass(false);
     if (!was_tight) return finish_pass(true);
-    contents_.review_queues();
+    contents_.review_holds();
     make_holds_yield(holds, is_low);
     // Only the limit counts. Another program that fills the volume must not cost any records.
     const std::int64_t left = measured_.free_in_limit - measured_.reserve + pending;

@@ -14,7 +14,7 @@ namespace varve::inline v0::stream {
 struct DiskContents {
   std::function<std::vector<std::shared_ptr<Partition>>()> partitions{};  // that may be evicted
   std::function<Holds()> holds{};
-  Task review_queues{};  // space is short
+  Task review_holds{};  // space is short
 };
 
 // Measures once, and then on the context's executor until that stops. Errors:

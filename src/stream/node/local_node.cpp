@@ -88,7 +88,7 @@ class LocalNode final : public BrokerNode, public EmbeddedAccess {
     });
     VARVE_TRY(
         start_disk_keeper(context_, {[this] { return catalog_.partitions(); },
-                                     [this] { return holds(); }, partition_ports_.review_queues}));
+                                     [this] { return holds(); }, partition_ports_.review_holds}));
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));

@@ -286,12 +286,12 @@ Status Partition::admit(std::size_t size, Purpose purpose, std::size_t ahead) co
   const bool is_new = purpose == Purpose::records;
   const bool fits =
       is_new ? disk.admits(others + own) : disk.admits_to_reserve(own, purpose, others);
-  const char* const held = is_new ? space_->hold_refusal(others) : nullptr;
-  if (ports_.review_queues && (held != nullptr || (fits && space_->count_admitted(own))))
-    ports_.review_queues();
-  if (fits && held == nullptr) return {};
+  std::string held = is_new ? space_->hold_refusal(others) : std::string();
+  if (ports_.review_holds && (!held.empty() || (fits && space_->count_admitted(own))))
+    ports_.review_holds();
+  if (fits && held.empty()) return {};
   ++context_.counters.disk_refusals;
-  if (fits) return {Errc::storage_error, held};
+  if (fits) return {Errc::storage_error, std::move(held)};
   ++context_.counters.storage_errors;
   if (is_new) return {Errc::storage_error, disk.shortage()};
   return {

@@ -77,9 +77,12 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // Whether it has a segment that its retention, or the end of its jobs, could delete.
   bool may_expire() const;
 
-  // For QueueHolds.
+  // For HoldKeeper.
   // Of a reader that is at `begin`, up to `end`. `holds`: it holds back the retention.
   Backlog backlog(std::int64_t begin, std::int64_t end, bool holds) const;
+  // Adds the bytes that would leave this disk without its open transactions, its restore window and
+  // its pending uploads. It may wait for the disk, but reads no records.
+  void list_kept(Holds& all) const;
   void set_pressure(HoldPressure pressure);
   // Whether dead letters obey the retention here, because the topic has set it.
   bool expires_letters() const { return expires_letters_; }
@@ -249,6 +252,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The retention in effect; zero: no limit.
   std::atomic<std::int64_t> retention_bytes_{0};
   std::atomic<Millis> retention_age_{Millis(0)};
+  std::atomic<bool> compacts_{false};
   std::atomic<bool> deletes_finished_{false};
   std::atomic<bool> expires_letters_{false};
 

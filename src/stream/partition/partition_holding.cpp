@@ -8,6 +8,18 @@
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+// An estimate, as if all records of the segment had the same size.
+std::int64_t bytes_of_offsets(const SegmentInfo& segment, std::int64_t begin, std::int64_t end) {
+  const std::int64_t count = std::min(end, as_number(segment.offsets.end)) -
+                             std::max(begin, as_number(segment.offsets.begin));
+  if (count <= 0) return 0;
+  return static_cast<std::int64_t>(segment.bytes * static_cast<std::uint64_t>(count) /
+                                   segment.offsets.size());
+}
+
+}  // namespace
 
 HoldList Partition::holds() const {
   HoldList all = state_.list_holds();
@@ -41,11 +53,8 @@ Backlog Partition::backlog(std::int64_t begin, std::int64_t end, bool holds) con
   const Timestamp time = context_.expiry_time();
   std::int64_t expired_bytes = 0;
   for (const SegmentInfo& one : now.log->core().segments()) {
-    const std::int64_t count = std::min(end, as_number(one.offsets.end)) -
-                               std::max({begin, now.start, as_number(one.offsets.begin)});
-    if (count <= 0) continue;
-    const auto size = static_cast<std::int64_t>(one.bytes * static_cast<std::uint64_t>(count) /
-                                                one.offsets.size());
+    const std::int64_t size = bytes_of_offsets(one, std::max(begin, now.start), end);
+    if (size == 0) continue;
     all.bytes += size;
     if (age_max == Millis(0) || !one.newest || *one.newest >= time - age_max) continue;
     expired_bytes += size;
@@ -57,7 +66,40 @@ Backlog Partition::backlog(std::int64_t begin, std::int64_t end, bool holds) con
   return all;
 }
 
-void Partition::set_pressure(HoldPressure pressure) { space_->set_pressure(pressure); }
+void Partition::list_kept(Holds& all) const {
+  const PartitionView now = replica_view();
+  if (!now.log) return;
+  const Log& log = now.log->core();
+  const HoldList held = state_.list_holds();
+  const auto add = [&](HoldKind kind, const std::string& owner, std::int64_t size) {
+    if (size > 0) all.push_back({kind, owner, id_.topic, size});
+  };
+  const bool any_could_go =
+      now.archive || compacts_ || (is_evictable() && context_.deletion.evicts_when_full());
+  const auto kept_by = [&](const detail::Hold& hold) {
+    const std::int64_t begin = as_number({hold.offset});
+    if (!any_could_go) return backlog(begin, now.high_watermark, true).kept_bytes;
+    std::int64_t size = 0;
+    for (const SegmentInfo& one : log.segments())
+      size += bytes_of_offsets(one, begin, now.high_watermark);
+    return size;
+  };
+  for (const detail::Hold& hold : held) {
+    if (hold.kind == detail::HoldKind::transaction)
+      add(HoldKind::transaction, hold.owner, kept_by(hold));
+    if (hold.kind == detail::HoldKind::restore_window)
+      add(HoldKind::restore_window, hold.owner, kept_by(hold));
+  }
+  const auto archived = now.archive ? now.archive->archived_end(log) : std::nullopt;
+  if (!archived) return;
+  // The store is not at fault for what another hold keeps from it.
+  std::vector<SegmentInfo> sealed = log.segments();
+  std::erase_if(sealed, [](const SegmentInfo& one) { return !one.sealed; });
+  const Offset due = as_offset(permitted(Deletion::offload, held, now.high_watermark));
+  add(HoldKind::pending_upload, "the object store", segment_bytes(sealed, *archived, due));
+}
+
+void Partition::set_pressure(HoldPressure pressure) { space_->set_pressure(std::move(pressure)); }
 
 // A roll costs several syncs, so the active segment goes only when its space matters.
 std::optional<SegmentInfo> Partition::last_finished(std::int64_t end) const {
@@ -95,6 +137,7 @@ Result<void> Partition::apply_retention() {
   if (!frees_letters) expires_letters_ = false;
   retention_bytes_ = static_cast<std::int64_t>(retention().bytes);
   retention_age_ = retention().age;
+  compacts_ = settings_->compaction.has_value();
   deletes_finished_ = settings_->deletes_finished && !state_.archive();
   space_->set_queue(queue_use_.is_read, queue_use_.has_letters || deletes_finished_);
   const bool deletes = has_retention() || state_.archive();

@@ -33,8 +33,14 @@ struct QueueUse {
   friend bool operator==(const QueueUse&, const QueueUse&) = default;
 };
 
-// When a partition refuses its producers because of what a queue or group keeps.
-enum class HoldPressure : std::uint8_t { none, in_headroom, always };
+// A partition refuses its producers for a hold while they have less than `space_min` bytes left.
+struct HoldPressure {
+  static constexpr std::int64_t never = INT64_MIN;
+  static constexpr std::int64_t always = INT64_MAX;
+
+  std::int64_t space_min = never;
+  std::string refusal{};  // the message
+};
 
 // The records of a replica that one reader has not finished. The amounts are estimates.
 struct Backlog {

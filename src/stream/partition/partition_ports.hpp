@@ -37,11 +37,11 @@ struct PartitionPorts {
   // Optional. A partition that has been opened appends no records until this has succeeded.
   std::function<void(const RewindOffsets&, Done<Status>)> rewind_offsets{};
 
-  // Optional, all three or none. See QueueHolds.
+  // Optional, all three or none. See HoldKeeper.
   std::function<QueueUse(const std::string& topic)> queue_use{};
   std::function<void(const TopicPartition&, const Uuid& topic_id, bool with_letters, HoldList&)>
       add_queue_holds{};
-  Task review_queues{};
+  Task review_holds{};
 
   // These go to the coordinator.
   std::function<void(const JoinTransaction&, Done<Errc>)> join_transaction{};

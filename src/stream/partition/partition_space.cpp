@@ -50,20 +50,25 @@ std::int64_t PartitionSpace::segment_bytes_max() const {
   return std::min(most, segment_bytes_max_.load());
 }
 
-// Producers may not see the names of queues and groups.
-const char* PartitionSpace::hold_refusal(std::int64_t ahead) const {
-  const HoldPressure pressure = pressure_;
-  if (pressure == HoldPressure::always)
-    return "a queue's unfinished jobs exceed the topic's retention.bytes; run its workers, raise "
-           "that limit, or run 'varve queue delete'; 'varve health' names the queue";
-  if (pressure == HoldPressure::in_headroom && has_queue_ &&
-      budget_->available() - ahead < budget_->headroom())
-    return "disk space is low, and a queue or group of this topic keeps much of it; run its "
-           "workers, resend or trim its dead letters, or delete it; 'varve health' names it";
-  return nullptr;
+void PartitionSpace::set_pressure(HoldPressure pressure) {
+  const std::lock_guard lock(mutex_);
+  refusal_ = std::move(pressure.refusal);
+  space_min_ = pressure.space_min;
+  is_judged_ = true;
 }
 
-// Only a review finds a new queue.
+// Before the first verdict, as after a restart, a queue must not take the headroom.
+std::string PartitionSpace::hold_refusal(std::int64_t ahead) const {
+  const std::int64_t left = budget_->available() - ahead;
+  if (!is_judged_ && has_queue_ && left < budget_->headroom())
+    return "disk space is low, and it is not known yet how much of it this topic's queues keep; "
+           "try again";
+  if (left >= space_min_) return {};
+  const std::lock_guard lock(mutex_);
+  return refusal_;
+}
+
+// Only a review finds a new hold.
 bool PartitionSpace::count_admitted(std::int64_t size) {
   const std::int64_t much = budget_->headroom() / 2;
   if ((unreviewed_bytes_ += size) < (has_queue_ ? std::min(segment_bytes_max(), much) : much))

@@ -4,6 +4,8 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
+#include <string>
 
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/metered_storage.hpp"
@@ -29,11 +31,11 @@ class PartitionSpace final : public SpaceMeter {
   // A queue's topic may grow into the reserve. `drains`: it deletes records as the queue finishes
   // them, so a small part of the reserve must fit a segment.
   void set_queue(bool is_read, bool drains);
-  void set_pressure(HoldPressure pressure) { pressure_ = pressure; }
+  void set_pressure(HoldPressure pressure);
 
-  // Why a producer's batch is refused for a hold, behind `ahead` bytes; null if it is not.
-  const char* hold_refusal(std::int64_t ahead) const;
-  // Counts an admitted batch. Returns whether a queue's hold may have grown by much.
+  // Why a producer's batch is refused for a hold, behind `ahead` bytes; empty if it is not.
+  std::string hold_refusal(std::int64_t ahead) const;
+  // Counts an admitted batch. Returns whether a hold may have grown by much.
   bool count_admitted(std::int64_t size);
 
   // Recovery is never refused space: a log that does not open cannot be trimmed.
@@ -55,13 +57,16 @@ class PartitionSpace final : public SpaceMeter {
   std::atomic<std::int64_t> log_bytes_{0};
   std::atomic<std::int64_t> overdraft_bytes_{0};
   std::atomic<std::int64_t> unreviewed_bytes_{0};
-  // Before the first verdict, as after a restart, a queue must not take the headroom.
-  std::atomic<HoldPressure> pressure_{HoldPressure::in_headroom};
+  std::atomic<std::int64_t> space_min_{HoldPressure::never};
+  std::atomic<bool> is_judged_{false};
   std::atomic<bool> has_queue_{false};
   std::atomic<bool> drains_{false};
   std::atomic<bool> evictable_{false};
   std::atomic<bool> recovering_{false};
   std::atomic<bool> changed_{true};  // since fit_segments()
+
+  mutable std::mutex mutex_;
+  std::string refusal_;  // below `space_min_`
 };
 
 }  // namespace varve::inline v0::stream

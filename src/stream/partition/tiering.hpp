@@ -46,13 +46,15 @@ class PartitionArchive {
   // The size of its objects; 0 until they have been listed. Never blocks.
   virtual std::uint64_t size_bytes() const = 0;
 
-  // These four wait for the disk only. After configure(), the log's retention deletes only what is
+  // These five wait for the disk only. After configure(), the log's retention deletes only what is
   // archived. Objects are deleted in the background.
   virtual Result<void> configure(Log& log) = 0;
   virtual Result<void> set_retention(Log& log, const Retention& local, const Retention& total) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
   virtual void list_holds(const PartitionView& view, const std::string& topic, HoldList others,
                           Holds& all) = 0;
+  // The log's records below it are known to be archived. Nullopt if that cannot be read.
+  virtual std::optional<Offset> archived_end(const Log& log) const = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
   // when another attempt is worthwhile. If the cache is full, `ready` is not called.

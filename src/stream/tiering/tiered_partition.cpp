@@ -163,14 +163,19 @@ void TieredPartition::check_retention() {
   if (view.status.ok()) overdue_.check(*partition, view, uploader_.total(), known_for(view));
 }
 
+std::optional<Offset> TieredPartition::archived_end(const Log& log) const {
+  const auto link = read_link(log).value_or(std::nullopt);
+  return link ? std::optional(link->verified) : std::nullopt;
+}
+
 void TieredPartition::list_holds(const PartitionView& view, const std::string& topic,
                                  HoldList others, Holds& all) {
   const Log& log = view.log->core();
-  const auto link = read_link(log).value_or(std::nullopt);
+  const std::optional<Offset> known = archived_end(log);
   std::vector<SegmentInfo> sealed = log.segments();
   std::erase_if(sealed, [](const SegmentInfo& one) { return !one.sealed; });
-  if (!link) return;
-  const Offset archived = link->verified;
+  if (!known) return;
+  const Offset archived = *known;
   const auto age_from = [&](Offset offset) {
     return age_at(*view.log, as_number(offset), context_.broker.now_ms());
   };

@@ -33,6 +33,7 @@ class TieredPartition final : public PartitionArchive,
   Result<void> truncate_prefix(std::int64_t offset) override;
   void list_holds(const PartitionView& view, const std::string& topic, HoldList others,
                   Holds& all) override;
+  std::optional<Offset> archived_end(const Log& log) const override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
   // Also refuses a search that needs the store while too many are waiting for it.
   std::optional<OffsetResult> find_locally(const PartitionView& view,

@@ -1,5 +1,6 @@
-// QueueHolds: keeps the unfinished jobs and the dead letters of queues, deletes the finished ones,
-// and refuses the producers that would make a hold too large. See docs/internals/partitions.md.
+// HoldKeeper: keeps the unfinished jobs and the dead letters of queues, deletes the finished ones,
+// and refuses the producers that would make a hold of any kind too large. See
+// docs/internals/partitions.md.
 #pragma once
 
 #include <atomic>
@@ -25,11 +26,11 @@ struct Context;
 // The catalog says which queues read a topic, and the coordinator how far they are. Every node asks
 // for itself and stores nothing: without an answer, a queue holds the whole partition. Any thread;
 // no member blocks.
-class VARVE_EXPORT QueueHolds {
+class VARVE_EXPORT HoldKeeper {
  public:
   static constexpr Millis interval{3000};
 
-  QueueHolds(BrokerNode& node, Context& context);
+  HoldKeeper(BrokerNode& node, Context& context);
 
   QueueUse use_of(const std::string& topic);
   void add_to(const TopicPartition& id, const Uuid& topic_id, bool with_letters, HoldList& holds);
@@ -70,6 +71,10 @@ class VARVE_EXPORT QueueHolds {
   Starts starts_;
   std::map<std::string, HoldVerdict> verdicts_;
   Holds unlisted_;
+
+  // For the running review: the results of the last one that the coordinator has answered.
+  std::vector<OwnedBacklog> backlogs_;
+  std::map<std::string, std::int64_t> finished_bytes_;
 
   FindingSource findings_;
 };

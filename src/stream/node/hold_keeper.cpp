@@ -1,10 +1,8 @@
-#include "stream/node/queue_holds.hpp"
+#include "stream/node/hold_keeper.hpp"
 
 #include <algorithm>
 #include <functional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "stream/node/broker_node.hpp"
 #include "stream/share/group_settings.hpp"
@@ -31,23 +29,13 @@ bool could_delete_finished(const Catalog& catalog, const TopicMetadata& topic) {
   return settings && settings->deletes_finished;
 }
 
-Finding finished_jobs_finding(const std::string& topic, std::int64_t size) {
-  return {
-      {"hold-growing", Severity::warning},
-      fmt::format("topic '{}' keeps {} bytes of jobs that its queues have finished", topic, size),
-      fmt::format("run 'varve topic alter {} --config delete.finished.jobs=true', or give the "
-                  "topic a retention if they are still needed",
-                  topic),
-      {topic}};
-}
-
 }  // namespace
 
 // Asks how far the queues are, then who else reads what they have finished, and then acts. Its
 // steps run one at a time, on workers.
-class QueueHolds::Review : public std::enable_shared_from_this<Review> {
+class HoldKeeper::Review : public std::enable_shared_from_this<Review> {
  public:
-  Review(QueueHolds& owner, Readers readers, const std::set<std::string>& earlier_topics)
+  Review(HoldKeeper& owner, Readers readers, const std::set<std::string>& earlier_topics)
       : owner_(owner), node_(owner.node_), readers_(std::move(readers)) {
     for (const std::string& topic : earlier_topics) readers_.try_emplace(topic);
   }
@@ -227,29 +215,59 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
       backlogs_.push_back({HoldKind::queue, reader.queue, replica.id, reader.has_letters()});
   }
 
-  // A group can be reset, so a start that is not renewed must not stay. But the verdicts do: a
+  // Returns all of the node's replicas, and adds the holds that they know of themselves.
+  std::vector<Replica> add_kept(std::vector<OwnedBacklog>& backlogs) const {
+    std::vector<Replica> all;
+    for (const TopicPtr& topic : node_.catalog().topics()) {
+      for (TopicPartition id{topic->name, 0}; id.partition < std::ssize(topic->partitions);
+           ++id.partition) {
+        const auto partition = node_.find_partition(id);
+        if (!partition) continue;
+        all.push_back({id, topic->id, partition});
+        Holds kept;
+        partition->list_kept(kept);
+        for (const Hold& one : kept)
+          backlogs.push_back({one.kind, one.owner, id, false, {one.bytes, one.bytes}});
+      }
+    }
+    return all;
+  }
+
+  // A group can be reset, so a start that is not renewed must not stay. But the backlogs do: a
   // fail-over of the coordinator must not refuse producers.
-  void publish(bool can_judge) {
+  void publish(bool is_answered) {
     Context& context = owner_.context_;
-    auto verdicts = judge_holds(backlogs_, *context.disk, context.deletion.evicts_when_full());
-    for (const auto& [topic, size] : finished_bytes_)
+    if (is_answered) {
+      owner_.backlogs_ = std::move(backlogs_);
+      owner_.finished_bytes_ = std::move(finished_bytes_);
+    }
+    std::vector<OwnedBacklog> backlogs = owner_.backlogs_;
+    const std::vector<Replica> all = add_kept(backlogs);
+    auto verdicts = judge_holds(backlogs, *context.disk, context.deletion.evicts_when_full());
+    for (const auto& [topic, size] : owner_.finished_bytes_)
       if (takes_much_space(size)) verdicts[topic].warning = finished_jobs_finding(topic, size);
     const Clock::time_point now = Clock::now();
     owner_.earliest_ =
         now + std::max(pause_, std::min<Clock::duration>(4 * (now - began_), interval));
     const std::lock_guard lock(owner_.mutex_);
     owner_.starts_ = std::move(starts_);
-    if (!can_judge) return;
-    for (const Replica& replica : replicas_)
-      replica.partition->set_pressure(verdicts[replica.id.topic].pressure(replica.id.partition));
+    if (is_answered) {
+      owner_.unlisted_ = std::move(unlisted_);
+      owner_.topics_.clear();
+      for (const auto& [name, of_topic] : readers_)
+        if (!of_topic.empty()) owner_.topics_.insert(name);
+    }
+    for (const Replica& replica : all) {
+      const std::string& topic = replica.id.topic;
+      if (!is_answered && readers_.contains(topic) && !owner_.topics_.contains(topic)) continue;
+      const auto found = verdicts.find(topic);
+      replica.partition->set_pressure(
+          found != verdicts.end() ? found->second.pressure(replica.id.partition) : HoldPressure());
+    }
     owner_.verdicts_ = std::move(verdicts);
-    owner_.unlisted_ = std::move(unlisted_);
-    owner_.topics_.clear();
-    for (const auto& [name, of_topic] : readers_)
-      if (!of_topic.empty()) owner_.topics_.insert(name);
   }
 
-  QueueHolds& owner_;
+  HoldKeeper& owner_;
   BrokerNode& node_;
   const Clock::time_point began_ = Clock::now();
   Clock::time_point search_began_{};
@@ -266,12 +284,12 @@ class QueueHolds::Review : public std::enable_shared_from_this<Review> {
   Holds unlisted_;
 };
 
-QueueHolds::QueueHolds(BrokerNode& node, Context& context)
+HoldKeeper::HoldKeeper(BrokerNode& node, Context& context)
     : node_(node),
       context_(context),
       findings_(context.findings, [this](Findings& all) { report(all); }) {}
 
-const QueueHolds::Readers& QueueHolds::readers() {
+const HoldKeeper::Readers& HoldKeeper::readers() {
   const Catalog& catalog = node_.catalog();
   const std::uint64_t revision = catalog.values_revision();
   if (revision_ == revision) return readers_;
@@ -287,7 +305,7 @@ const QueueHolds::Readers& QueueHolds::readers() {
   return readers_ = std::move(next);
 }
 
-QueueUse QueueHolds::use_of(const std::string& topic) {
+QueueUse HoldKeeper::use_of(const std::string& topic) {
   const std::lock_guard lock(mutex_);
   const Readers& all = readers();
   const auto found = all.find(topic);
@@ -297,7 +315,7 @@ QueueUse QueueHolds::use_of(const std::string& topic) {
           })};
 }
 
-void QueueHolds::add_to(const TopicPartition& id, const Uuid& topic_id, bool with_letters,
+void HoldKeeper::add_to(const TopicPartition& id, const Uuid& topic_id, bool with_letters,
                         HoldList& holds) {
   const std::lock_guard lock(mutex_);
   const Readers& all = readers();
@@ -310,28 +328,29 @@ void QueueHolds::add_to(const TopicPartition& id, const Uuid& topic_id, bool wit
   }
 }
 
-void QueueHolds::list_holds(Holds& all) {
+void HoldKeeper::list_holds(Holds& all) {
   const std::lock_guard lock(mutex_);
   all.insert(all.end(), unlisted_.begin(), unlisted_.end());
 }
 
-void QueueHolds::report(Findings& all) {
+void HoldKeeper::report(Findings& all) {
   const std::lock_guard lock(mutex_);
   for (const auto& [topic, verdict] : verdicts_)
     if (const auto& finding = verdict.finding(*context_.disk)) all.push_back(*finding);
 }
 
-void QueueHolds::review() {
+void HoldKeeper::review() {
   if (context_.closed || Clock::now() < earliest_.load()) return;
   std::unique_lock lock(mutex_);
-  if (!running_.expired() || (readers().empty() && topics_.empty())) return;
+  if (!running_.expired()) return;
+  if (readers().empty() && topics_.empty() && !context_.disk->is_limited()) return;
   const auto next = std::make_shared<Review>(*this, readers(), topics_);
   running_ = next;
   lock.unlock();
   next->begin();
 }
 
-void QueueHolds::hurry() {
+void HoldKeeper::hurry() {
   if (is_hurried_.exchange(true)) return;
   const bool is_due = detail::guarded([this] {
     context_.executor.at(std::max(earliest_.load(), Clock::now()), [this] {
