@@ -68,6 +68,29 @@ TEST_CASE("cluster queue space: a resend reaches only its own queue", "[cluster]
   check_resend_reaches_own_queue(rig);
 }
 
+TEST_CASE("cluster queue space: another queue's resent jobs do not count as ready",
+          "[cluster][disk]") {
+  ClusterQueues rig;
+  check_foreign_resends_are_not_ready(rig);
+}
+
+TEST_CASE("cluster queue space: a resend does not wait for a refused batch", "[cluster][disk]") {
+  ClusterQueues rig;
+  rig.create("t", 1, {{"retention.bytes", "4000000"}});
+  rig.create_queue("q", "t");
+  REQUIRE(rig.produce(batch_of({"ann"})).status.ok());
+  rig.fail_all("q");
+  const int stored = rig.write_until_held("t", 12);
+  auto refused = rig.ServiceCalls::start<ProduceResult>(
+      &Service::produce, make_produce_request({"t", 0}, batch_of({"late"}), Ack::disk));
+  CHECK(rig.resend("q").resent == 1);
+  CHECK(refused.wait_for(0s) == std::future_status::timeout);
+  Strings jobs = rig.work("q");
+  CHECK(refused.get().status.ok());
+  for (std::string& job : rig.work("q")) jobs.push_back(std::move(job));
+  CHECK(std::ssize(jobs) == stored + 2);
+}
+
 TEST_CASE("cluster queue space: a job of any size becomes a dead letter, and returns",
           "[cluster][disk]") {
   ClusterQueues rig;

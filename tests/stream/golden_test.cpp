@@ -1,7 +1,7 @@
 // golden/v1.txt holds version 1 of every stored format of a broker, one item a line: its folder,
 // then its key and value in hexadecimal. v2.txt holds the items that have a version 2,
-// queue_topics_v1.txt the topics of queues, and packed_offsets_v1.txt an idle group. They never
-// change once released.
+// queue_topics_v1.txt the topics of queues, resends_v1.txt the topics with resent jobs, and
+// packed_offsets_v1.txt an idle group. They never change once released.
 #include <fstream>
 #include <sstream>
 
@@ -202,6 +202,36 @@ TEST_CASE("golden: the packed offsets of a group have version 1") {
         golden_text("packed_offsets_v1.txt"));
 }
 
+// Closes the broker, and returns what it has written with Catalog::write_values().
+std::string stored_catalog_values(Rig& rig) {
+  rig.broker.reset();
+  const Log log = Log::open(rig.volume->folder("_metadata"), {.access = Access::read_only}).value();
+  std::string stored;
+  for (const RecordView& record : log.reader({0}))
+    if (text(*record.key).starts_with("value/"))
+      stored += fmt::format("_metadata {} {}\n", to_hex(*record.key), to_hex(*record.value));
+  return stored;
+}
+
+TEST_CASE("golden: the topics with resent jobs have version 1") {
+  Rig rig(fix_environment);
+  rig.create();
+  const auto resend = [&](const std::string& queue, const std::string& topic) {
+    const auto store = [&](const auto& done) {
+      store_resends(rig.service().catalog(), queue, {topic}, done);
+    };
+    REQUIRE(wait_for<Status>(store).ok());
+  };
+  for (const char* queue : {"a", "a", "b", "a"}) resend(queue, "t");
+  CHECK(stored_catalog_values(rig) == golden_text("resends_v1.txt"));
+
+  rig.restart();
+  rig.broker->remove_topic("t").value();
+  rig.create("u");
+  resend("a", "u");
+  CHECK(rig.service().catalog().values("resends").size() == 1);
+}
+
 TEST_CASE("golden: the topics of a queue have version 1") {
   using Names = std::set<std::string>;
   const std::map<std::string, Names> queues{{"mail", {"eu", "t"}}, {"mail/eu", {"t"}}};
@@ -212,13 +242,7 @@ TEST_CASE("golden: the topics of a queue have version 1") {
     };
     REQUIRE(wait_for<Status>(store).ok());
   }
-  rig.broker.reset();
-  const Log log = Log::open(rig.volume->folder("_metadata"), {.access = Access::read_only}).value();
-  std::string stored;
-  for (const RecordView& record : log.reader({0}))
-    if (text(*record.key).starts_with("value/"))
-      stored += fmt::format("_metadata {} {}\n", to_hex(*record.key), to_hex(*record.value));
-  CHECK(stored == golden_text("queue_topics_v1.txt"));
+  CHECK(stored_catalog_values(rig) == golden_text("queue_topics_v1.txt"));
 
   rig.volume = std::make_shared<FaultyVolume>();
   restore_state(*rig.volume, golden_text() + golden_text("queue_topics_v1.txt"));

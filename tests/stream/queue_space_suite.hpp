@@ -253,6 +253,31 @@ inline void check_resend_reaches_own_queue(QueueRig& rig) {
   CHECK(groups == Strings{"audit", "receipts"});
 }
 
+inline void check_foreign_resends_are_not_ready(QueueRig& rig) {
+  rig.create_queue("old", "t");
+  REQUIRE(rig.produce(batch_of({"ann", "bob"})).status.ok());
+  rig.fail_all("old");
+  REQUIRE(rig.resend("old").resent == 2);
+  REQUIRE(rig.produce(batch_of({"cy"})).status.ok());
+  CHECK(rig.jobs("old").ready == 3);
+  const bool is_deleted = GENERATE(true, false);
+  if (is_deleted) rig.delete_queue("old");
+  rig.restart();
+  rig.create_queue("new", "t");
+  CHECK(comes_true([&] { return rig.jobs("new").ready == 3; }));
+  CHECK(rig.work("new") == Strings{"a=ann", "b=bob", "c=cy"});
+
+  // Now both have resent jobs there.
+  REQUIRE(rig.produce(batch_of({"dee"})).status.ok());
+  rig.fail_all("new");
+  REQUIRE(rig.resend("new").resent == 1);
+  CHECK(rig.jobs("new").ready == 1);
+  if (is_deleted) rig.create_queue("old", "t");
+  const std::int64_t ready = rig.jobs("old").ready;
+  CHECK(ready == (is_deleted ? 6 : 4));
+  CHECK(std::ssize(rig.work("old")) == ready);
+}
+
 inline void check_large_job_returns(QueueRig& rig) {
   rig.create_queue("mail", "mail");
   rig.set("mail", "max.message.bytes", "2000000");

@@ -57,6 +57,11 @@ TEST_CASE("queue space: a resend reaches only its own queue", "[stream][disk]") 
   check_resend_reaches_own_queue(rig);
 }
 
+TEST_CASE("queue space: another queue's resent jobs do not count as ready", "[stream][disk]") {
+  LocalQueues rig;
+  check_foreign_resends_are_not_ready(rig);
+}
+
 TEST_CASE("queue space: a job of any size becomes a dead letter, and returns", "[stream][disk]") {
   LocalQueues rig;
   check_large_job_returns(rig);

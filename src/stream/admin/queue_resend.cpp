@@ -10,11 +10,11 @@
 
 #include "stream/admin/finished_jobs.hpp"
 #include "stream/base/executor.hpp"
+#include "stream/base/log_event.hpp"
 #include "stream/format/resent_job.hpp"
 #include "stream/share/acquired_records.hpp"
 #include "stream/share/dead_letter_headers.hpp"
 #include "stream/share/queue_topics.hpp"
-#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -146,9 +146,15 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
           {available, step_.letters_max - result_.resent, ResendStep::letters_limit}));
       if (wanted_ <= 0) continue;
       from_.partition = one.id.partition;
-      return service_.send(member_, next(&DeadLetterResender::on_joined));
+      return store_resends(service_.catalog(), step_.queue.name, targets_,
+                           next(&DeadLetterResender::join));
     }
     finish({});
+  }
+
+  // Only the counts of other queues need that entry, so a full disk must not stop the resend.
+  void join(const Status& /*stored*/) {
+    service_.send(member_, next(&DeadLetterResender::on_joined));
   }
 
   void on_joined(const ShareHeartbeatResult& joined) {
@@ -222,14 +228,12 @@ class DeadLetterResender : public std::enable_shared_from_this<DeadLetterResende
     judge(offset, ShareVerdict::accept);
   }
   void log_refused(std::int64_t offset) const {
-    const auto& logger = service_.options().logger;
-    if (!logger || logger->level() > LogLevel::warn) return;
-    const LogField fields[] = {{"group", member_.group},
-                               {"topic", step_.queue.dead_letter_topic},
-                               {"partition", std::int64_t{from_.partition}},
-                               {"offset", offset},
-                               {"end_offset", offset + 1}};
-    detail::guarded([&] { logger->log({LogLevel::warn, "share_records_discarded", fields}); });
+    log_to(service_.options(), LogLevel::warn, "share_records_discarded",
+           {{"group", member_.group},
+            {"topic", step_.queue.dead_letter_topic},
+            {"partition", std::int64_t{from_.partition}},
+            {"offset", offset},
+            {"end_offset", offset + 1}});
   }
   void refuse(std::int64_t offset, const Status& why) {
     constexpr Errc refusals[] = {Errc::message_too_large, Errc::invalid_record,

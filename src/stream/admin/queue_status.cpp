@@ -11,14 +11,14 @@
 #include "stream/base/executor.hpp"
 #include "stream/share/group_settings.hpp"
 #include "stream/share/queue_topics.hpp"
+#include "stream/share/share_batches.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
-                                       const PartitionDescription& log, bool starts_at_end) {
+QueuePartition measure_queue_partition(const ShareProgress& progress,
+                                       const PartitionDescription& log) {
   if (!log.status.ok()) return {log.id, log.status};
-  const ShareProgress progress = share_progress_in(known, log, starts_at_end);
   return {log.id,
           {},
           std::max(progress.start, log.log_start_offset),
@@ -27,22 +27,57 @@ QueuePartition measure_queue_partition(const std::vector<ShareProgress>& known,
           progress.jobs_in(log.log_start_offset, log.high_watermark)};
 }
 
+// The offsets from `begin` to `end` that a worker would pass, as far as the fetch shows them.
+std::int64_t count_passed(const FetchedPartition& fetched, std::int64_t begin, std::int64_t end) {
+  const ShareOffer offer = make_share_offer({{}, begin}, fetched);
+  std::int64_t count = std::min(offer.end, end) - begin;
+  for (const ShareRange& batch : offer.batches)
+    count -= std::max<std::int64_t>(std::min(batch.end, end) - batch.begin, 0);
+  return count;
+}
+
+// Reads as a worker would. What that one fetch does not reach still counts as ready.
+void discount_passed(Service& service, FetchRequest probe, std::vector<QueuePartition> all,
+                     Done<std::vector<QueuePartition>> done) {
+  if (probe.partitions.empty()) return done(std::move(all));
+  auto discount = [asked = probe.partitions, all = std::move(all),
+                   done = std::move(done)](const FetchResult& fetched) mutable {
+    for (std::size_t i = 0; i < asked.size(); ++i) {
+      QueuePartition& one = *std::ranges::find(all, asked[i].from, &QueuePartition::id);
+      if (one.jobs) one.jobs->ready -= count_passed(fetched[i], asked[i].offset, one.end);
+    }
+    done(std::move(all));
+  };
+  service.fetch(std::move(probe), std::move(discount));
+}
+
+// With the name of a `queue`, the jobs that others have resent to its topics are not ready.
 void measure_queue_topics(Service& service, const std::set<std::string>& topics,
-                          std::vector<ShareProgress> known, bool starts_at_end,
+                          std::vector<ShareProgress> known, const std::string& queue,
                           Done<std::vector<QueuePartition>> done) {
   DescribePartitions request;
   for (const std::string& name : topics)
     if (const TopicPtr topic = service.catalog().topic(name))
       for (TopicPartition& id : partitions_of(*topic)) request.partitions.push_back(std::move(id));
-  service.send(std::move(request),
-               [known = std::move(known), starts_at_end,
-                done = std::move(done)](const std::vector<PartitionDescription>& logs) {
-                 std::vector<QueuePartition> all;
-                 all.reserve(logs.size());
-                 for (const PartitionDescription& log : logs)
-                   all.push_back(measure_queue_partition(known, log, starts_at_end));
-                 done(std::move(all));
-               });
+  auto measure = [&service, known = std::move(known), queue,
+                  done = std::move(done)](const std::vector<PartitionDescription>& logs) {
+    const GroupSettings settings = queue.empty() ? GroupSettings{.start = ListOffset::earliest}
+                                                 : group_settings(service.catalog(), queue);
+    FetchRequest probe{.isolation = settings.isolation, .bytes_max = 4 << 20, .queue = queue};
+    std::vector<QueuePartition> all;
+    all.reserve(logs.size());
+    for (const PartitionDescription& log : logs) {
+      const ShareProgress progress =
+          share_progress_in(known, log, settings.start == ListOffset::latest);
+      all.push_back(measure_queue_partition(progress, log));
+      const std::int64_t unread = std::max(progress.end, log.log_start_offset);
+      if (!queue.empty() && log.status.ok() && unread < log.high_watermark &&
+          has_foreign_resends(service.catalog(), log.id.topic, queue))
+        probe.partitions.push_back({log.id, unread});
+    }
+    discount_passed(service, std::move(probe), std::move(all), done);
+  };
+  service.send(std::move(request), std::move(measure));
 }
 
 // It comes last, so a letter that is copied meanwhile is counted twice rather than not at all.
@@ -71,8 +106,7 @@ void describe_one_queue(Service& service, const std::string& name, Done<QueueDes
         std::set<std::string> topics = stored_queue_topics(service.catalog(), name);
         queue.own_topics.assign(topics.begin(), topics.end());
         for (const ShareProgress& one : group.progress) topics.insert(one.partition.topic);
-        measure_queue_topics(service, topics, std::move(group.progress),
-                             settings.start == ListOffset::latest,
+        measure_queue_topics(service, topics, std::move(group.progress), name,
                              [&service, queue = std::move(queue),
                               done](std::vector<QueuePartition> measured) mutable {
                                queue.partitions = std::move(measured);
@@ -161,7 +195,7 @@ void describe_dead_letters(Service& service, const std::string& queue, const std
                [&service, topic, done = std::move(done)](ShareGroupDescription group) {
                  if (!group.status.ok() && group.status.code != Errc::group_id_not_found)
                    return done({.status = std::move(group.status)});
-                 measure_queue_topics(service, {topic}, std::move(group.progress), false,
+                 measure_queue_topics(service, {topic}, std::move(group.progress), {},
                                       [done](std::vector<QueuePartition> measured) {
                                         done({.partitions = std::move(measured)});
                                       });

@@ -49,6 +49,13 @@ inline void store_queue_topics(Catalog& catalog, const std::string& queue,
   catalog.write_values(queue_topics_space, std::move(changes), std::move(done));
 }
 
+// Whether a queue other than `queue`, which may be deleted by now, has resent jobs to the topic.
+bool has_foreign_resends(const Catalog& catalog, const std::string& topic,
+                         const std::string& queue);
+// Stores that `queue` resends jobs to these topics, and forgets the topics that no longer exist.
+VARVE_EXPORT void store_resends(Catalog& catalog, const std::string& queue,
+                                const std::vector<std::string>& topics, Done<Status> done);
+
 // Errc::unsupported_version for `what` while a node of the cluster may lack protocol_level_queues.
 VARVE_EXPORT Status check_queue_level(const Catalog& catalog, std::string_view what);
 
