@@ -1,6 +1,7 @@
 // varve queue create, alter, list, describe, resend and delete.
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 #include "cli/common_flags.hpp"
 #include "cli/deletion.hpp"
 #include "commands.hpp"
+#include "kafka/wire/disk.hpp"
 #include "positions.hpp"
 #include "queue_client.hpp"
 #include "topic_configs.hpp"
@@ -139,14 +141,32 @@ Result<void> alter_queue(QueueClient& client, const QueueRequest& request, Repor
   return {};
 }
 
+// Nullopt if that is unknown. A deletion needs no permission to describe the queue or the cluster.
+std::optional<std::int64_t> bytes_of_queue_topics(QueueClient& client, const std::string& name) {
+  const auto found = client.ask_once(wire::VarveQueuesRequest{name});
+  if (!found || found->error != wire::Code::none || found->queues.size() != 1) return std::nullopt;
+  const QueueClient::Queue& queue = found->queues.front();
+  const auto disk = client.ask_once(wire::VarveDiskRequest{});
+  if (!disk || disk->error != wire::Code::none || disk->omitted_holds != 0) return std::nullopt;
+  std::int64_t size = 0;
+  for (const auto& hold : disk->holds) {
+    const bool is_own =
+        hold.topic == queue.dead_letter_topic || std::ranges::count(queue.topics, hold.topic) != 0;
+    if (is_own && hold.kind == "retention") size += hold.size_bytes;
+  }
+  return size;
+}
+
 Result<void> delete_queue(QueueClient& client, const QueueRequest& request, Report& report) {
   const std::string& name = request.name;
   const std::string what = fmt::format("cannot delete queue '{}'", name);
-  announce(
-      request.dry_run,
-      fmt::format("delete queue '{}' at {} with its settings and progress, but no topic; 'varve "
-                  "disk' shows the space that its topics keep, and 'varve topic delete' frees it",
-                  name, client.connection().broker_list()));
+  const auto size = bytes_of_queue_topics(client, name);
+  const std::string kept = size ? fmt::format("its topics keep {} bytes on this node", *size)
+                                : "'varve disk' shows the space that its topics keep";
+  announce(request.dry_run,
+           fmt::format("delete queue '{}' at {} with its settings and progress, but no topic; {}, "
+                       "and 'varve topic delete' frees that",
+                       name, client.connection().broker_list(), kept));
   if (request.dry_run) {
     const auto queue = client.describe(name);
     if (!queue) return queue.error();

@@ -173,6 +173,8 @@ class Queues(QueueTest):
                     if (one["kind"], one["topic"]) == ("queue", self.name)]
 
         wait_until(lambda: (owners("admin"), owners("alice")) == ([self.name], [""]), "the hold")
+        plan = self.start("queue delete NAME --dry-run").communicate(timeout=TIMEOUT)[1]
+        self.assertRegex(plan, r"its topics keep \d{5,} bytes on this node")
         self.varve("queue delete NAME")
         wait_until(lambda: not owners("admin"), "the end of the hold")
 
