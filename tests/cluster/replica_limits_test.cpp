@@ -59,6 +59,10 @@ TEST_CASE("replica limits: no command overfills a node", "[cluster]") {
     CHECK(nodes.node(id).events->count("partition_limit_near") == 1);
     CHECK(nodes.service(1).catalog().cluster()->find(id)->endpoints.empty());
   }
+  nodes.stop(3);
+  nodes.node(3).broker_options.node_partitions_max = 5;
+  nodes.start();
+  CHECK(comes_true([&] { return nodes[1].create_topic("u", {.replicas = 1}).has_value(); }));
 }
 
 }  // namespace varve::cluster

@@ -5,6 +5,7 @@
 
 #include "site.hpp"
 #include "stream/backup/backup_messages.hpp"
+#include "stream/idle_group_suite.hpp"
 #include "varve/cluster/restore.hpp"
 
 namespace varve::test {
@@ -62,6 +63,43 @@ TEST_CASE("backup: archived records are restored without their objects", "[tier]
   }
   CHECK(restored.offset(stream::ListOffset::earliest) == 5);
   CHECK(restored.read(5) == values);
+}
+
+struct SiteCalls final : stream::ServiceCalls {
+  explicit SiteCalls(Site& of) : site(of) {}
+  stream::Service& service() override { return *site.broker().service(); }
+  Site& site;
+};
+
+TEST_CASE("backup: it has the offsets of packed groups", "[tier]") {
+  Site site(GENERATE(1, 3));
+  const auto clock = std::make_shared<stream::TestClock>();
+  for (const std::int32_t id : site.ids()) site.nodes.node(id).broker_options.environment = clock;
+  site.create({});
+  site.write("read", 9);
+  SiteCalls calls(site);
+  REQUIRE(calls.commit({"idle"}, 7) == stream::Errc::none);
+  const auto counters = [&] {
+    stream::BrokerCounters found;
+    for (const std::int32_t id : site.ids())
+      if (const auto one = site.nodes.service(id).counters(); one.groups != 0) found = one;
+    return found;
+  };
+  stream::suite::IdleGroupRig{calls, *clock, {}, counters}.await_packing();
+  const TempDir backup;
+  stream::backup(site.broker(), backup.path(), with_archived()).value();
+
+  Site restored(1);
+  auto& node = restored.nodes.node(1);
+  node.broker_options.environment = clock;
+  if (site.is_single()) {
+    stream::restore_broker(backup.path(), node.directory).value();
+    restored.start();
+  } else {
+    cluster::restore_cluster(backup.path(), node.directory, node.options).value();
+    restored.nodes.start();
+  }
+  CHECK(comes_true([&] { return SiteCalls(restored).committed("idle").offset == 7; }));
 }
 
 TEST_CASE("backup: an unreadable archive fails only a backup that includes it", "[tier]") {

@@ -192,7 +192,7 @@ TEST_CASE("holds: archived segments that a backup keeps do not stand in for othe
   CHECK(site.events("backup_yielded") == 0);
 }
 
-TEST_CASE("holds: a quarantined copy is listed", "[tier]") {
+TEST_CASE("holds: a quarantined copy is listed until it is deleted", "[tier]") {
   Site site(3);
   site.create();
   site.write("before", 5);
@@ -210,6 +210,18 @@ TEST_CASE("holds: a quarantined copy is listed", "[tier]") {
   CHECK(hold->owner == folder);
   CHECK(hold->topic == "t");
   CHECK(hold->bytes > 5000);
+  std::filesystem::remove_all(site.nodes.node(3).directory / folder);
+  CHECK(site.held(3, HoldKind::quarantined_copy) == 0);
+}
+
+TEST_CASE("holds: archived segments go with a lower local retention", "[tier]") {
+  Site site(1);
+  site.create(Site::tiered("-1"));
+  const Strings values = site.write("archived", 60);
+  REQUIRE(comes_true([&] { return site.held(1, HoldKind::archived) > 50'000; }));
+  site.alter(Site::tiered());
+  CHECK(comes_true([&] { return site.held(1, HoldKind::archived) < 20'000; }));
+  CHECK(site.read() == values);
 }
 
 TEST_CASE("outage: nodes start with a key that has expired, and report it", "[tier]") {

@@ -135,6 +135,15 @@ TEST_CASE("routing: retries and memory are bounded", "[cluster][routing]") {
     }
     CHECK(results.front().get().status.code == Errc::broker_not_available);
   }
+  SECTION("memory, which a later attempt finds free") {
+    Network network;
+    network.leaders[1] = -1;
+    auto waiting = send_routed(network, std::string(routing::AppendLanes::lane_bytes_max, 'x'));
+    CHECK(send_routed(network, "a").get().status.message.ends_with("retry later"));
+    network.leaders[1] = 0;
+    waiting.wait();
+    CHECK(send_routed(network, "a").get().status.ok());
+  }
 }
 
 TEST_CASE("routing: a fetch waits at all leaders and ends at the first record",

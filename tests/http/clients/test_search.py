@@ -161,6 +161,20 @@ class Search(GatewayTest):
         self.assertEqual(self.search(), (["private"], []))
         self.assertEqual(self.command("--user", "alice").stdout, "private\n")
 
+    def test_a_search_that_lacks_response_memory_succeeds_later(self):
+        self.serve({"http.response_memory_bytes": "1MiB"})
+        self.create("t")
+        for _ in range(10):  # more than the kernel's socket buffers take
+            self.produce("t", ["a" * 900_000])
+
+        def is_refused():
+            self.tail("t/events?from=0", receive_buffer=4096)
+            reply = self.open(*SEARCH, {"text": "b"})
+            return reply.status == 503 and b"response_memory_bytes is used up" in reply.read()
+
+        wait_until(is_refused, "a refusal")
+        wait_until(lambda: self.open(*SEARCH, {"text": "b"}).status == 200, "a later success")
+
     def test_the_archive_is_searched_and_damage_is_reported(self):
         self.need("--tier-restore")
         store = Path(self.enterContext(tempfile.TemporaryDirectory()))
