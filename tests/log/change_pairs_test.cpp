@@ -178,9 +178,13 @@ struct Change {
   bool excludes_replicator = false;  // its calls of the ReplicaLog, appends among them
 };
 
+Result<void> set_short_retention(Subject& on) {
+  return on.log->set_retention({.age = std::chrono::seconds(500)});
+}
+
 std::vector<Change> changes_of(Shape shape) {
   const auto expire = [](Subject& on) {
-    const auto set = on.log->set_retention({.age = std::chrono::seconds(500)});
+    const auto set = set_short_retention(on);
     return code_of(set ? on.log->tick() : set);
   };
   std::vector<Change> all{
@@ -296,6 +300,10 @@ std::set<std::string> allowed_outcomes(Setting setting, const Change& outer, con
   std::set<std::string> outcomes = serial_outcomes(setting, outer, inner);
   if (outer.name == "checkpoint") outcomes.merge(serial_outcomes(setting, refused, inner));
   if (inner.name == "checkpoint") outcomes.merge(serial_outcomes(setting, outer, refused));
+  // That change is two calls. If the log is closed between them, the tick does nothing.
+  const Change only_set{"", [](Subject& on) { return code_of(set_short_retention(on)); }};
+  if (outer.name == "retention" && inner.name == "close")
+    outcomes.merge(serial_outcomes(setting, only_set, inner));
   return outcomes;
 }
 
