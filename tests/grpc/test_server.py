@@ -7,6 +7,8 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import grpc
@@ -282,6 +284,48 @@ class Limits(GrpcTest):
             seen += offsets(next(streams[0]))
         self.assertEqual(seen, list(range(41)))
         self.assertLess(resident_mib() - before, 100)  # nine streams have 300 MiB unread
+
+    def test_pages_are_small_until_the_response_memory_is_free_again(self):
+        server = self.serve({"grpc.response_memory_bytes": 500_000})
+        client = self.connect(server)
+        for _ in range(20):
+            client.Produce(topic="large", records=[{"value": bytes(900_000)}], ack="ACK_OS")
+        for _ in range(50):
+            client.Produce(topic="small", records=[{"value": bytes(1000)}], ack="ACK_OS")
+
+        def page_size():
+            return len(client.Consume(topic="small").records)
+
+        self.assertEqual(page_size(), 50)
+        reader = self.connect(server, options=[("grpc.http2.bdp_probe", 0)])
+        stalled = reader.ConsumeStream(topic="large")
+        wait_until(lambda: 0 < page_size() < 50, "a small page")
+        stalled.cancel()
+        wait_until(lambda: page_size() == 50, "a whole page")
+
+    def test_requests_beyond_the_request_memory_succeed_when_repeated_in_turn(self):
+        server = self.serve({"grpc.request_bytes_max": 1 << 20,
+                             "grpc.request_memory_bytes": 4 << 20})
+        self.connect(server).CreateTopic(topic="t")
+        keys = {b"%d" % number for number in range(40)}
+
+        def produce(key):
+            try:
+                with Client(server) as client:
+                    client.Produce(topic="t", records=[{"key": key, "value": bytes(900_000)}])
+                return True
+            except grpc.RpcError as error:
+                self.assertIn(error.code().name, ("RESOURCE_EXHAUSTED", "UNAVAILABLE", "CANCELLED"))
+                return False
+
+        with ThreadPoolExecutor(len(keys)) as threads:
+            outcomes = dict(zip(keys, threads.map(produce, keys), strict=True))
+        for refused in (key for key in keys if not outcomes[key]):
+            wait_until(partial(produce, refused), "room for a request")
+        client = self.connect(server)
+        end = client.DescribeTopic(topic="t").partitions[0].end_offset
+        stored = {client.Consume(topic="t", offset=at).records[0].key for at in range(end)}
+        self.assertEqual(stored, keys)
 
     def test_stopping_ends_streams_and_keeps_records(self):
         server = self.serve()

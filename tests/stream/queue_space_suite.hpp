@@ -1,6 +1,8 @@
 // What queues keep on a small disk, and how it goes again, on a single node and in a cluster.
 #pragma once
 
+#include <set>
+
 #include "stream/admin/queue_changes.hpp"
 #include "stream/admin/queue_resend.hpp"
 #include "stream/disk_suite.hpp"
@@ -216,14 +218,18 @@ inline void check_jobs_finish_on_full_disk(QueueRig& rig) {
   REQUIRE(rig.produce(batch_of({"ann", "bob"}), {"mail", 0}).status.ok());
   const int stored = rig.fill();
   rig.fail_all("mail");
-  CHECK(dead_letters_in(rig, "mail-dead").size() == 2);
-  CHECK(rig.resend_and_work("mail") == 2);
+  // A full node gives up its leaderships, and a fail-over can repeat a copy.
+  const Strings letters = dead_letters_in(rig, "mail-dead");
+  std::set<std::string> values;
+  for (const std::string& letter : letters) values.insert(letter.substr(0, letter.find('|')));
+  CHECK(values == std::set<std::string>{"ann", "bob"});
+  CHECK((letters.size() == 2 || rig.nodes().size() > 1));
+  CHECK(rig.resend_and_work("mail") == letters.size());
 
   // These letters exceed the reserve.
   rig.work("t", Disposition::reject);
   REQUIRE(comes_true(
       [&] { return rig.work("t").empty() && rig.finding("dead-letters-blocked", "t"); }));
-  // A full node gives up its leaderships, and a fail-over can repeat a copy.
   CHECK(rig.jobs("t").dead >= stored);
   CHECK(rig.jobs("t").uncopied > 0);
   CHECK(rig.commit({"g"}, 1) == Errc::none);
