@@ -12,7 +12,7 @@
 extern "C" {
 #endif
 
-/* An index in memory, of up to 32 bytes for each key. Each call first reads on to the log's end, so
+/* An index in memory, of about 30 bytes for each key. Each call first reads on to the log's end, so
  * the first one reads the whole log. A key is absent if its last record is a tombstone, or was deleted
  * by retention or a trim. Threads may share it, but none may use it during varve_close of its log, or
  * during or after varve_key_index_close. Once the log is closed, and in a forked child, its calls

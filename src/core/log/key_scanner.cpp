@@ -33,7 +33,7 @@ Result<void> KeyScanner::answer_at_end(const Answer& answer) {
 Result<std::optional<OwnedRecord>> KeyScanner::latest(const KeyHash& hash,
                                                       std::optional<Bytes> key) {
   std::optional<OwnedRecord> found;
-  VARVE_TRY(answer_at_end([&]() -> Result<bool> {
+  const auto read = [&]() -> Result<bool> {
     found.reset();
     const std::optional<KeyEntry> entry = table_.find(hash);
     if (damaged_ && (!entry || entry->offset() < damaged_->end.value)) return check_damage();
@@ -41,11 +41,12 @@ Result<std::optional<OwnedRecord>> KeyScanner::latest(const KeyHash& hash,
     auto is_there = move_to(*entry);
     if (!is_there.has_value() || !*is_there) return is_there;
     const RecordView& record = lookup_->record();
-    const bool has_key = record.key && (!key || text(*key) == text(*record.key));
+    const bool is_its_key = record.key && (!key || text(*key) == text(*record.key));
     if (record.value) found = to_owned(record);
     VARVE_TRY(check_copied_record(*lookup_));
-    return has_key;
-  }));
+    return is_its_key;
+  };
+  VARVE_TRY(answer_at_end(read));
   return found;
 }
 

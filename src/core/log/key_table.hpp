@@ -4,10 +4,14 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <span>
+#include <utility>
 #include <vector>
 
 #include "runtime/sip_hash.hpp"
+#include "varve/detail/base/direct_buffer.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -33,6 +37,30 @@ struct [[gnu::packed]] KeyEntry {
   std::uint64_t offset() const noexcept { return place >> 1U; }
   bool is_tombstone() const noexcept { return (place & 1U) != 0; }
   bool is_used() const noexcept { return hash.low != 0; }
+};
+
+// Free slots. Many are in large pages, which saves most page faults, and a miss of the TLB for each
+// key. They stay where they are when this is moved.
+class KeySlots {
+ public:
+  explicit KeySlots(std::size_t count) {
+    constexpr std::size_t large_bytes_min = 8U << 20U;
+    if (count * sizeof(KeyEntry) < large_bytes_min) {
+      few_.resize(count);
+      all_ = few_;
+      return;
+    }
+    many_ = DirectBuffer(count * sizeof(KeyEntry));
+    all_ = {reinterpret_cast<KeyEntry*>(many_.data()), count};
+    if (!many_.is_fork_safe()) std::uninitialized_fill(all_.begin(), all_.end(), KeyEntry());
+  }
+
+  std::span<KeyEntry> all() const noexcept { return all_; }
+
+ private:
+  std::vector<KeyEntry> few_{};
+  DirectBuffer many_{};  // has zeros if it is mapped
+  std::span<KeyEntry> all_{};
 };
 
 // Linear probing. Slots are in the order of their hashes, so resizing reads and writes in sequence.
@@ -108,14 +136,15 @@ class KeyTable {
 
   template <class Predicate>
   void resize(std::size_t keys, const Predicate& keeps) {
-    std::vector<KeyEntry> old(slots_for(keys));
-    old.swap(slots_);
+    const KeySlots old = std::exchange(memory_, KeySlots(slots_for(keys)));
+    slots_ = memory_.all();
     size_ = 0;
-    for (const KeyEntry& slot : old)
+    for (const KeyEntry& slot : old.all())
       if (slot.is_used() && keeps(slot)) put(slot);
   }
 
-  std::vector<KeyEntry> slots_ = std::vector<KeyEntry>(slots_min);
+  KeySlots memory_{slots_min};
+  std::span<KeyEntry> slots_ = memory_.all();
   std::size_t size_ = 0;
 };
 
