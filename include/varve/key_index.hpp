@@ -22,8 +22,7 @@ namespace varve::inline v0 {
 // process. On a replica it sees what is committed there. A key is absent if its last record is a tombstone, or was deleted by
 // retention or a trim. Records without a key are ignored.
 //
-// The index is only in memory: about 30 bytes for each key of the log, whatever its length, and up to
-// three times that while it grows. It has no file or thread, and holds back no deletion, but like a
+// The index is only in memory: about 30 bytes for each key of the log, whatever its length, and more while it grows. It has no file or thread, and holds back no deletion, but like a
 // Reader it keeps the two segments open that it has used last. The first call reads the whole log.
 // So does one after a suffix truncation, and one that misses a record which compaction has removed.
 //

@@ -137,7 +137,9 @@ void KeyScanner::make_room(std::size_t keys) {
   if (table_.has_room(keys)) return;
   // A long scan takes large steps, and shrinks the table at its end.
   const std::uint64_t unread = std::max(core_->marks.end.load(), end_) - end_;
-  table_.reserve(keys + static_cast<std::size_t>(std::min<std::uint64_t>(unread, table_.size())));
+  const std::size_t step =
+      std::max(table_.size(), std::min<std::size_t>(15 * table_.size(), 1'000'000));
+  table_.reserve(keys + static_cast<std::size_t>(std::min<std::uint64_t>(unread, step)));
 }
 
 // A tombstone keeps its entry until compaction has seen it, because Compaction::discard may remove it
