@@ -140,8 +140,8 @@ class VARVE_EXPORT StorageFile {
     return write_at(position, data);
   }
 
-  // Returns whether write_uncached() bypasses a cache, as far as that is known without a write. It
-  // only informs Journal::uses_direct_io, and must be cheap after its first call.
+  // Returns whether write_uncached() bypasses a cache, as far as that is known without a write. Only
+  // then does a log write zeros into its next segment. It must be cheap after its first call.
   virtual bool has_direct_io() const { return false; }
 
   // Shortens the file to `size`, if it is longer, provided that this object is the only way to it:

@@ -28,3 +28,8 @@ set_tests_properties("${test}" PROPERTIES LABELS crash)
 set(test "crash: a journal whose creation was killed survives a power loss in its first round")
 add_test(NAME "${test}" COMMAND varve_crash --seed 1799143483120 --lives 1)
 set_tests_properties("${test}" PROPERTIES LABELS crash)
+
+set(test "crash: a log that rolls into a spare with zeros recovers")
+add_test(NAME "${test}" COMMAND varve_crash --seed 9 --lives 1)
+set_tests_properties("${test}" PROPERTIES LABELS crash ENVIRONMENT VARVE_TEST_BRIEF=1
+                     PASS_REGULAR_EXPRESSION " 0 violations.*\n[1-9][0-9]* early rolls")

@@ -28,7 +28,8 @@ class Explorer {
       add_log("log", {.is_replica = seed % 10 == 3,
                       .compacts = split_mix(seed) % 2 == 0,
                       .stores_checkpoints = seed % 3 == 0,
-                      .grows = seed % 20 == 10 || seed % 10 == 7});
+                      .grows = seed % 20 == 10 || seed % 10 == 7,
+                      .earns_zeros = seed % 20 == 9 || seed % 40 == 13});
       return;
     }
     // A StorageBackend need not describe itself uniquely.
@@ -97,7 +98,10 @@ class Explorer {
       if (index != busy) role = static_cast<Role>(random_.below(roles));
       if (role != Role::late && role != Role::unopened) open(index);
     }
-    if (has_faults_) inject_fault();
+    if (machine_.logs[busy].kind.earns_zeros && members_[busy].workload)
+      go_to_zeros(busy);
+    else if (has_faults_)
+      inject_fault();
     const std::uint64_t steps = random_.one_in(8) ? 0 : random_.between(6, count == 1 ? 38 : 16);
     for (std::uint64_t i = 0; i < steps && findings_.ok(); ++i) {
       step(busy);
@@ -148,6 +152,53 @@ class Explorer {
   }
 
   // ---- steps ----
+
+  // The log earns zeros, writes them and rolls into them, while a tailer has its files mapped. It
+  // takes many appends to earn them, and those have neither crashes nor faults.
+  void go_to_zeros(std::size_t index) {
+    LogWorkload& workload = *members_[index].workload;
+    LogModel& model = machine_.logs[index];
+    const Disk& disk = machine_.disks.logs[index];
+    is_exploring_ = false;
+    for (int syncs = 0, left = 400; syncs < 64 && left > 0; --left) {
+      const std::uint64_t before = workload.log().metrics().bytes_appended;
+      workload.append(Ack::disk);
+      if (workload.log().metrics().bytes_appended >= before + 1024) ++syncs;
+    }
+    const auto tailer = model.open(disk, random_.bits(), nullptr, Access::read_only);
+    if (!tailer && !model.may_fail) findings_.report("opening a tailer", tailer.error().message());
+    if (has_faults_ && random_.one_in(2)) {
+      model.may_fail = true;
+      disk->inject({.ops = {StorageOp::write},
+                    .name = "spare.log",
+                    .after = random_.below(8),
+                    .half_done = true});
+    } else if (has_faults_) {
+      inject_fault();
+    }
+    is_exploring_ = true;
+    for (int left = 8; left > 0 && findings_.ok(); --left) {
+      workload.tick();
+      const std::vector<SegmentInfo> before = workload.log().segments();
+      workload.append(random_.one_in(2) ? Ack::os : Ack::disk);
+      const bool was_early = !before.empty() && before.back().bytes < zeroed_segment_bytes / 8 * 7;
+      if (was_early && workload.log().segments().size() > before.size())
+        ++findings_.rolls_into_zeros;
+      at_rest();
+      if (tailer && !model.may_fail) follow(tailer->log, workload.log());
+    }
+  }
+
+  void follow(const Log& tailer, const Log& writer) {
+    is_exploring_ = false;
+    const Offset last = writer.end_offset() - 1;
+    Reader seen = tailer.reader(last, {.visible = Visible::appended});
+    Reader stored = writer.reader(last, {.visible = Visible::appended});
+    if (!stored.advance() || !seen.advance() ||
+        text(seen.record().key.value()) != text(stored.record().key.value()))
+      findings_.report("a tailer", "it misses the last record");
+    is_exploring_ = true;
+  }
 
   void step(std::size_t index) {
     Member& member = members_[index];
@@ -264,6 +315,7 @@ class Explorer {
 
   // With more logs there are more points, and each costs more, so a life visits fewer of them.
   void explore(const std::string& where) {
+    if (!is_exploring_) return;
     const std::uint64_t logs = machine_.logs.size();
     const std::uint64_t point = crash_points_++;
     if (!findings_.ok() || point % sweep_step() != 0) return;
@@ -279,6 +331,7 @@ class Explorer {
   Machine machine_;
   SharedJournal journal_;
   std::vector<Member> members_;  // by the index of their log
+  bool is_exploring_ = true;
   bool has_faults_ = false;
   bool journal_may_fail_ = false;
   std::uint64_t call_ = 0;

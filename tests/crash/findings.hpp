@@ -13,6 +13,7 @@ struct Findings {
   std::string violation{};   // the first; empty: none
   std::uint64_t states = 0;  // openings of crashed logs
   std::uint64_t trace = 0;   // differs if anything went another way
+  std::uint64_t rolls_into_zeros = 0;
 
   bool ok() const noexcept { return violation.empty(); }
   void note(std::uint64_t what) noexcept { trace = split_mix(trace ^ (what + split_mix_step)); }

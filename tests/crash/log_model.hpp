@@ -30,8 +30,11 @@ struct LogKind {
   bool has_reader = false;
   bool grows = false;   // its segments start small, so appends prepare their own pages
   bool reuses = false;  // its small segments are reused, shrunk in steps and truncated in place
+  bool earns_zeros = false;  // each process begins with many small syncs
   std::uint64_t retention_bytes = 0;
 };
+
+inline constexpr std::uint32_t zeroed_segment_bytes = 16 * small_segment;
 
 struct OpenLog {
   Log log;
@@ -62,6 +65,7 @@ struct LogModel {
       // As a partition with write caching.
       if (!journal) options.sync.every_bytes = small_segment;
     }
+    if (kind.earns_zeros) options.segment_bytes = zeroed_segment_bytes;
     options.reuse_segments = kind.reuses;
     options.retention.bytes = kind.retention_bytes;
     if (kind.compacts) {

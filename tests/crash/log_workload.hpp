@@ -29,11 +29,7 @@ class LogWorkload {
     if (model_.kind.has_reader && random_.one_in(3)) return consume();
     switch (random_.below(14)) {
       case 0:
-        if (model_.kind.compacts) model_.compacted_below = log_.end_offset();
-        // ReaderJournal checks that the start stays below the reader.
-        if (model_.reader.may_exist()) model_.records.allow_start(start_without_reader());
-        return expect(model_.records.tick(log_, model_.kind.retention_bytes, retained_from()),
-                      "tick");
+        return tick();
       case 1:
         if (const Offset end = log_.end_offset(); log_.sync()) model_.records.durable_below(end);
         return;
@@ -57,6 +53,14 @@ class LogWorkload {
   void append(Ack ack) {
     const bool packs = model_.kind.grows && random_.one_in(2);
     append(packs ? 6 : 1, ack, packs);
+  }
+
+  void tick() {
+    if (replica_ != nullptr) return expect(log_.tick(), "tick");
+    if (model_.kind.compacts) model_.compacted_below = log_.end_offset();
+    // ReaderJournal checks that the start stays below the reader.
+    if (model_.reader.may_exist()) model_.records.allow_start(start_without_reader());
+    expect(model_.records.tick(log_, model_.kind.retention_bytes, retained_from()), "tick");
   }
 
   const Log& log() const noexcept { return log_; }
@@ -286,7 +290,7 @@ class LogWorkload {
       case 5:
         if (random_.one_in(2) && !model_.checkpoints.offset())
           return skip_to(log_.end_offset() + random_.between(1, 50));
-        return expect(log_.tick(), "tick");
+        return tick();
       default:
         return append_any();
     }

@@ -63,6 +63,7 @@ class Exploration {
     for (std::thread& thread : threads) thread.join();
     std::printf("%llu states of %llu lives tried, %llu violations; seed %llu, trace %016llx\n",
                 ull(states_), ull(lives_), ull(violations_), ull(budget_.seed), ull(trace_));
+    std::printf("%llu early rolls into a spare with zeros\n", ull(rolls_into_zeros_));
     return violations_;
   }
 
@@ -84,6 +85,7 @@ class Exploration {
       const Findings& found = explorer.run();
       const std::string& wrong = found.violation;
       states_ += found.states;
+      rolls_into_zeros_ += found.rolls_into_zeros;
       ++lives_;
       trace_ ^= found.trace;  // in whatever order lives end
       if (wrong.empty()) continue;
@@ -102,6 +104,7 @@ class Exploration {
   std::atomic<std::uint64_t> lives_{0};
   std::atomic<std::uint64_t> states_{0};
   std::atomic<std::uint64_t> violations_{0};
+  std::atomic<std::uint64_t> rolls_into_zeros_{0};
   std::atomic<std::uint64_t> trace_{0};
   std::mutex mutex_;  // of what is printed
 };

@@ -27,6 +27,7 @@ Appender::Appender(std::shared_ptr<LogCore> core, VersionSet& versions, const Ba
       as_closed_(core_->current.facts()->clean),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
       policy_(core_->options, /*has_journal=*/journal != nullptr, end.next_position),
+      zeros_(core_->options, /*has_journal=*/journal != nullptr),
       plan_(policy_.plan(end.next_position, /*journaled=*/false)),
       written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_, core_->current.facts()->next_segment_id),

@@ -21,6 +21,7 @@
 #include "varve/detail/append/log_flusher.hpp"
 #include "varve/detail/append/segment_allocator.hpp"
 #include "varve/detail/append/write_policy.hpp"
+#include "varve/detail/append/zero_policy.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -132,8 +133,9 @@ class Appender final : FlushSource {
   Result<void> reserve_append(std::uint64_t bytes);
 
   FileWatch& file_watch() noexcept { return files_; }
-  Result<void> make_ready();     // pages ahead of the active segment's end
-  Result<void> prepare_spare();  // the next segment's file, if the active one is half full
+  Result<void> make_ready();  // pages ahead of the active segment's end
+  // The next segment's file, if the active one is half full, and a piece of the zeros that it is to get.
+  Result<void> prepare_spare();
   void discard_spare() { allocator_.discard(); }
   OldBytes old_in_spare() { return allocator_.old_in_spare(); }
   Result<void> erase_old_bytes();  // of the active segment, now
@@ -187,7 +189,10 @@ class Appender final : FlushSource {
   Result<void> prepare_pages(std::uint64_t reach);
   void ask_ahead(std::uint64_t reach) noexcept;
   bool wants_early_roll() const noexcept;
+  bool must_leave_large_page() const noexcept;
   bool wants_spare() const noexcept;
+  ActiveBlocks active_blocks() const noexcept;
+  Result<void> write_zeros();
   Result<void> begin_writing();
   Result<void> roll_early(std::uint64_t body_bytes);
   Result<void> roll(std::uint64_t body_bytes = 0);
@@ -216,7 +221,7 @@ class Appender final : FlushSource {
   }
   Result<void> check_flush() override;
   LogPoint seal_for_flush() noexcept override;
-  void notice_flush(std::uint64_t position) noexcept override;
+  void notice_flush(std::uint64_t position, std::chrono::nanoseconds took) noexcept override;
 
   const std::shared_ptr<LogCore> core_;
   VersionSet& versions_;
@@ -237,6 +242,7 @@ class Appender final : FlushSource {
   Doorbell followers_{};                         // in other processes
   std::uint64_t idle_position_ = 0;              // the end at the last close_idle_files()
   WritePolicy policy_;
+  ZeroPolicy zeros_;
   WritePlan plan_;                                // of the last append that needed room
   std::atomic<std::uint64_t> written_bytes_min_;  // of that plan, for those without the lock
   Asked asked_;

@@ -1,4 +1,5 @@
 // Appender: what LogFlusher needs from it, and closing.
+#include <chrono>
 #include <utility>
 
 #include "append/appender.hpp"
@@ -17,7 +18,12 @@ LogPoint Appender::seal_for_flush() noexcept {
   return {next_offset(), end_position()};
 }
 
-void Appender::notice_flush(std::uint64_t position) noexcept { policy_.note_sync(position); }
+void Appender::notice_flush(std::uint64_t position, std::chrono::nanoseconds took) noexcept {
+  policy_.note_sync(position);
+  const std::uint64_t bytes = position - flusher_.files().synced_position();
+  const bool has_new_blocks = position > active_->base_position() + active_->space().old().bytes;
+  if (zeros_.note_sync(bytes, took, has_new_blocks, now_ms_)) core_->tasks.wake(Work::prepare);
+}
 
 // A sync must not fail for lack of a descriptor. So there is nothing to sync when they are closed,
 // and the next append opens them before it stores anything.

@@ -1,9 +1,11 @@
 // Appender: which file the next records go to. When a segment is full the next one is there: a
 // spare, made in advance.
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "append/appender.hpp"
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/control_frame.hpp"
@@ -89,7 +91,7 @@ std::optional<RolledSegment> Appender::install(std::shared_ptr<SegmentWriter> ne
 }
 
 bool Appender::wants_spare() const noexcept {
-  return active_->end_if_sealed().value > active_->capacity() / 2 || wants_early_roll();
+  return active_->end_if_sealed().value > active_->capacity() / 2 || must_leave_large_page();
 }
 
 bool Appender::will_roll() const {
@@ -99,10 +101,39 @@ bool Appender::will_roll() const {
 
 Result<void> Appender::prepare_spare() {
   std::unique_lock lock(mutex_);
-  if (!active_ || !wants_spare()) return {};
+  const bool is_wanted = active_ && wants_spare();
   const PageShape first_pages = plan_.first_pages;
   lock.unlock();
-  return allocator_.prepare(/*body_bytes=*/0, first_pages);
+  if (is_wanted) VARVE_TRY(allocator_.prepare(/*body_bytes=*/0, first_pages));
+  return write_zeros();
+}
+
+ActiveBlocks Appender::active_blocks() const noexcept {
+  return {active_->position().value, active_->space().old().bytes, active_->capacity()};
+}
+
+// One piece at a time, because other logs need this thread too.
+Result<void> Appender::write_zeros() {
+  using Zeros = SegmentAllocator::Zeros;
+  std::unique_lock lock(mutex_);
+  if (!active_ || !zeros_.is_earned() || zeros_.debit_if_large(unsynced_bytes())) return {};
+  // A replica has its leader's time, which may be ahead.
+  const std::int64_t used_ms =
+      std::min(zeros_.used_ms(), now_ms(core_->options.environment.get(), Precision::exact));
+  active_->space().keep_zeros(used_ms);
+  const ActiveBlocks active = active_blocks();
+  const std::uint64_t wanted = zeros_.wanted_bytes(active);
+  const std::uint64_t piece_bytes = zeros_.piece_bytes();
+  lock.unlock();
+  if (wanted == 0 || !core_->space.may_add_zeros({ZeroPolicy::goal_bytes(active), used_ms}))
+    return {};
+
+  const Result<Zeros> zeros = allocator_.add_zeros(wanted, piece_bytes, used_ms);
+  lock.lock();
+  if (!zeros || *zeros == Zeros::unsupported) zeros_.back_off();
+  if (!zeros) return zeros.error();
+  if (*zeros == Zeros::too_few) core_->tasks.wake(Work::prepare);
+  return {};
 }
 
 bool Appender::mark_end() {

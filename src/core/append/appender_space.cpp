@@ -33,15 +33,13 @@ Result<BodyPath> Appender::prepare_frame(std::uint64_t body_bytes, std::uint64_t
     VARVE_TRY(roll_early(body_bytes));
   const std::uint64_t reach = active_->reach_frame(body_bytes);
   make_plan(reach);
-  if (body_bytes < plan_.written_bytes_min) {
-    VARVE_TRY(prepare_pages(reach));
-    return BodyPath::mapping;
-  }
+  const bool is_mapped = body_bytes < plan_.written_bytes_min;
+  if (is_mapped || plan_.prepares_written_bodies) VARVE_TRY(prepare_pages(reach));
+  if (is_mapped) return BodyPath::mapping;
   if (reach > active_->space().ready()) {
     VARVE_TRY(core_->reserve.keep());
     VARVE_TRY(active_->space().claim(reach));
   }
-  if (plan_.way == WriteWay::overwrite) ask_ahead(reach);
   return BodyPath::write;
 }
 
@@ -58,7 +56,7 @@ void Appender::make_plan(std::uint64_t reach) noexcept {
   const SharedSync* const member = flusher_.member();
   const bool journaled = member != nullptr && member->serves(unsynced_bytes());
   plan_ = policy_.plan(active_->base_position() + reach, journaled,
-                       /*is_reused=*/reach <= active_->space().old().bytes);
+                       /*is_written=*/reach <= active_->space().old().bytes);
   written_bytes_min_.store(plan_.written_bytes_min, std::memory_order_relaxed);
   if (core_->counters.batches.get() != 0) return;
   // The first append may be the only one, so nothing is prepared beyond it.
@@ -107,8 +105,13 @@ Result<void> Appender::erase_old_bytes() {
   return active_ ? active_->erase_old(/*is_final=*/false) : Result<void>();
 }
 
-// Pages cannot be made smaller, so the log leaves large ones by rolling.
 bool Appender::wants_early_roll() const noexcept {
+  return must_leave_large_page() ||
+         zeros_.prefers_spare(active_blocks(), allocator_.written_bytes());
+}
+
+// Pages cannot be made smaller, so the log leaves large ones by rolling.
+bool Appender::must_leave_large_page() const noexcept {
   return active_->ends_in_large_page() && policy_.has_outgrown_large_pages(end_position());
 }
 

@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include <cstdint>
+#include <cstring>
 #include <new>
 
 #include "platform/platform.hpp"
@@ -41,6 +42,12 @@ DirectBuffer::DirectBuffer(std::size_t least_bytes) {
   if (data_ && platform::exclude_from_fork(data_.get(), whole) == 0) return;
   void* const heap = ::operator new (least_bytes, std::align_val_t{direct_io_alignment});
   data_ = {static_cast<std::byte*>(heap), Free{least_bytes, false}};
+}
+
+DirectBuffer DirectBuffer::of_zeros(std::size_t least_bytes) {
+  DirectBuffer buffer(least_bytes);
+  if (!buffer.data_.get_deleter().is_mapped) std::memset(buffer.data(), 0, buffer.size());
+  return buffer;
 }
 
 void DirectBuffer::Free::operator()(std::byte* data) const noexcept {

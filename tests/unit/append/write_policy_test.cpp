@@ -20,22 +20,27 @@ struct PlannedLog {
     return policy.plan(end + unsynced, journaled);
   }
 
+  bool expects_small_syncs(std::uint64_t unsynced) const {
+    return plan(unsynced).prepares_written_bodies;
+  }
+
   WritePolicy policy;
   std::uint64_t end = 0;
 };
 
-TEST_CASE("write policy: small syncs overwrite zeros, which are written in small steps",
+TEST_CASE("write policy: small syncs prepare a few small pages, and none in the background",
           "[append]") {
   const std::uint64_t bytes = GENERATE(200u, 4200u, 17'000u, 32'000u);
   PlannedLog log;
   log.sync(bytes, 4);
-  const WritePlan plan = log.plan(bytes);
-  CHECK(plan.way == WriteWay::overwrite);
-  CHECK(plan.ahead_bytes >= 4 * bytes);
-  CHECK(plan.pages.step_bytes >= 2 * bytes);
-  CHECK(plan.pages.step_bytes <= 64u << 10);
-  CHECK(plan.ahead_bytes_min >= bytes);
-  CHECK(plan.pages.page_bytes <= std::max(small_page_bytes, bytes / 4));
+  for (const bool is_written : {false, true}) {
+    const WritePlan plan = log.policy.plan(log.end + bytes, /*journaled=*/false, is_written);
+    CHECK(plan.ahead_bytes == 0);
+    CHECK(plan.pages.step_bytes <= (is_written ? small_page_bytes : 128u << 10));
+    CHECK((plan.pages.step_bytes >= 4 * bytes && plan.prepares_written_bodies) == !is_written);
+    CHECK(plan.pages.page_bytes == small_page_bytes);
+    CHECK(plan.first_pages.step_bytes <= WritePolicy::small_sync_bytes);
+  }
 }
 
 TEST_CASE("write policy: large syncs write at most an eighth more than they must", "[append]") {
@@ -54,10 +59,10 @@ TEST_CASE("write policy: it follows the syncs, but not a single small one", "[ap
   PlannedLog log;
   log.sync(1u << 20, 4);
   log.sync(100, 3);
-  CHECK(log.plan(100).way == WriteWay::write_once);
+  CHECK_FALSE(log.expects_small_syncs(100));
   log.sync(100, 1);
-  CHECK(log.plan(64u << 10).way == WriteWay::write_once);
-  CHECK(log.plan(100).way == WriteWay::overwrite);
+  CHECK_FALSE(log.expects_small_syncs(64u << 10));
+  CHECK(log.expects_small_syncs(100));
   CHECK(log.plan(1u << 20).way == WriteWay::write_once);
   CHECK(log.plan(9u << 20).way == WriteWay::stream);
   CHECK(log.policy.has_outgrown_large_pages(log.end + 100));
@@ -84,7 +89,7 @@ TEST_CASE("write policy: one of many logs with a journal writes no zeros before 
           "[append]") {
   const bool has_journal = GENERATE(true, false);
   const PlannedLog log({.reserve_bytes = 16u << 10}, has_journal);
-  CHECK(log.plan(100).way == (has_journal ? WriteWay::write_once : WriteWay::overwrite));
+  CHECK(log.expects_small_syncs(100) == !has_journal);
 }
 
 TEST_CASE("write policy: one of many logs with a sync policy writes once, also with a journal",
@@ -107,8 +112,8 @@ TEST_CASE("write policy: unsynced bytes count from the end that a truncation lef
   PlannedLog log;
   log.sync(1000, 10'000);
   log.policy.move_end(log.end = 5000);
-  CHECK(log.plan(1000).way == WriteWay::overwrite);
-  CHECK(log.plan(1u << 20).way == WriteWay::write_once);
+  CHECK(log.expects_small_syncs(1000));
+  CHECK_FALSE(log.expects_small_syncs(1u << 20));
 }
 
 }  // namespace

@@ -34,8 +34,8 @@ class FlushSource {
   virtual Result<void> check_flush() = 0;
   // Seals the open frame of the written segment, and returns the log's end.
   virtual LogPoint seal_for_flush() noexcept = 0;
-  // The active segment's file was synced up to there.
-  virtual void notice_flush(std::uint64_t position) noexcept = 0;
+  // The active segment's file was synced up to there. FileFlusher::synced_position() moves after this.
+  virtual void notice_flush(std::uint64_t position, std::chrono::nanoseconds took) noexcept = 0;
   // The segment after that many rolled ones, as it was begun. Takes the mutex itself.
   virtual SegmentMeta unrecorded_after(std::size_t rolled) const = 0;
 
@@ -92,7 +92,8 @@ class FileFlusher {
     VARVE_TRY(sync_or_fail(taken.files, taken.names));
 
     std::unique_lock lock(mutex_);
-    if (all && taken.end.position > synced_position_) source_.notice_flush(taken.end.position);
+    if (all && taken.end.position > synced_position_)
+      source_.notice_flush(taken.end.position, std::chrono::steady_clock::now() - begin);
     synced_position_ = std::max(synced_position_, taken.end.position);
     if (taken.list_active) list_first_segment(lock);
     const auto took = std::chrono::steady_clock::now() - begin;

@@ -1,8 +1,10 @@
 // SegmentAllocator: creates the files of new segments. It prepares the next one in advance as the
-// spare, so that a roll only has to rename it. It reuses a dropped segment's file if there is one.
+// spare, so that a roll only has to rename it. It reuses a dropped segment's file if there is one, and
+// writes the zeros that ZeroPolicy asks for.
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -10,6 +12,7 @@
 #include <utility>
 
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/direct_buffer.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
@@ -18,8 +21,8 @@
 
 namespace varve::inline v0::detail {
 
-// prepare() and has_spare() may be called from any thread. The other members are for the one thread
-// that rolls. If an error leaves the name of a segment in doubt, the log is marked as failed.
+// Thread-safe, but take() and enlarge() are for the one thread that rolls.
+// If an error leaves the name of a segment in doubt, the log is marked as failed.
 class SegmentAllocator {
  public:
   SegmentAllocator(LogCore& core, std::uint64_t next_segment_id)
@@ -37,6 +40,35 @@ class SegmentAllocator {
     return lock && spare_ && spare_->space().has_first_room();
   }
 
+  // Up to where the spare's blocks hold zeros or a dropped segment. Does not wait.
+  std::uint64_t written_bytes() const noexcept { return written_bytes_.load(); }
+
+  enum class Zeros : std::uint8_t { enough, too_few, unsupported };
+
+  // Makes sure that there is a spare, and writes one piece of zeros if it has fewer written bytes than
+  // `wanted`. After an error the spare is gone, so no segment gets a file with a failed write.
+  Result<Zeros> add_zeros(std::uint64_t wanted, std::uint64_t piece_bytes, std::int64_t used_ms) {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY(prepare_locked(0, {small_page_bytes, 2 * small_page_bytes}));
+    SegmentSpace& space = spare_->space();
+    space.keep_zeros(used_ms);
+    wanted = std::min(wanted, spare_->capacity());
+    if (space.written_end() >= wanted) return Zeros::enough;
+    VARVE_TRY_ASSIGN(auto file, core_.storage->open(spare_name, OpenMode::write));
+    if (!file->has_direct_io()) return Zeros::unsupported;
+    VARVE_TRY(core_.reserve.keep());
+    const auto size = static_cast<std::size_t>(piece_bytes);
+    if (zeros_.size() < size) zeros_ = DirectBuffer::of_zeros(size);
+    if (const auto added = space.add_zeros(*file, {zeros_.data(), size}); !added) {
+      file.reset();
+      discard_locked();
+      return added.error();
+    }
+    // DiskSpace frees them again when they are not used.
+    if (written_bytes_.exchange(space.written_end()) == 0) core_.tasks.wake(Work::free_space);
+    return space.written_end() >= wanted ? Zeros::enough : Zeros::too_few;
+  }
+
   // Renames the spare to the segment that starts at `base` and returns it. It prepares one again
   // if another thread discarded it. After an error the spare is still there. Allocates nothing after the rename.
   Result<std::shared_ptr<SegmentWriter>> take(Offset base, std::uint64_t body_bytes = 0) {
@@ -51,6 +83,7 @@ class SegmentAllocator {
       return taken.error();
     VARVE_TRY(give_name(*spare_, std::move(name)));
     core_.space.note_new_segment(spare_->shared_file()->header.created_ms);
+    written_bytes_ = 0;
     return std::exchange(spare_, nullptr);
   }
 
@@ -81,18 +114,27 @@ class SegmentAllocator {
     discard_locked();
   }
 
-  // What the spare holds of a dropped segment.
+  // What the spare holds of a dropped segment, and its zeros.
   OldBytes old_in_spare() {
     const std::lock_guard lock(mutex_);
-    return spare_ ? old_ : OldBytes{};
+    return old_locked();
   }
 
  private:
+  OldBytes old_locked() const {
+    if (!spare_) return {};
+    OldBytes old = spare_->space().old();
+    old.end_offset = old_end_offset_;
+    return old;
+  }
+
   void discard_locked() {
     if (!spare_) return;
     const std::uint64_t id = spare_->id();
+    const OldBytes old = old_locked();
     spare_.reset();
-    if (old_.bytes == 0 || !core_.space.return_spare(id, old_))
+    written_bytes_ = 0;
+    if (old.bytes == 0 || !core_.space.policy.takes_files || !core_.space.return_spare(id, old))
       (void)core_.storage->remove(spare_name);  // scratch: the next open would overwrite it
   }
 
@@ -109,7 +151,6 @@ class SegmentAllocator {
     header.capacity = std::max(least, usual_capacity());
     const auto old = core_.space.take_spare(header.capacity);
     if (old) header.mark_reused();
-    old_ = old.value_or(OldBytes{});
     // A reused file gains nothing from zeros that are synced in advance. The first segment after
     // opening or a truncation gets few, because an append waits for them and may be the only one. On
     // a short disk they also secure the space.
@@ -117,12 +158,14 @@ class SegmentAllocator {
     if (!core_.current.list()->active && header.capacity >= core_.options.segment_bytes)
       pages = {small_page_bytes, segment_bytes_min};
     if (old) pages = {small_page_bytes, 2 * small_page_bytes};
-    auto created = create(header, pages, old_);
+    auto created = create(header, pages, old.value_or(OldBytes{}));
     if (!created && old) {
       (void)core_.storage->remove(spare_name);  // which may free the space for a new one
       return prepare_locked(body_bytes, first_pages);
     }
     VARVE_TRY_ASSIGN(spare_, std::move(created));
+    old_end_offset_ = old ? old->end_offset : 0;
+    written_bytes_ = old ? old->bytes : 0;
     ++next_segment_id_;
     return {};
   }
@@ -174,7 +217,9 @@ class SegmentAllocator {
   LogCore& core_;
   std::mutex mutex_;  // also guards the spare's file name
   std::shared_ptr<SegmentWriter> spare_;
-  OldBytes old_{};  // in the spare
+  std::uint64_t old_end_offset_ = 0;  // of the dropped segment in the spare
+  std::atomic<std::uint64_t> written_bytes_{0};
+  DirectBuffer zeros_{};
   std::uint64_t next_segment_id_;
 };
 

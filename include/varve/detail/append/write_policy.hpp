@@ -1,9 +1,8 @@
 // WritePolicy: chooses how appended bytes reach the active segment, by how many bytes a sync of its
 // file covers.
 //
-// Two costs decide. A sync that fills new blocks also writes the file's metadata, which takes longer
-// than a small sync itself. And a sync writes all prepared pages, as zeros if they are still empty,
-// and each of them whole.
+// A sync writes all prepared pages, as zeros if they are still empty, and each of them whole. So few
+// are prepared before a sync, and they are small.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +18,7 @@
 namespace varve::inline v0::detail {
 
 enum class WriteWay : std::uint8_t {
-  overwrite,   // small syncs: zeros are written ahead, so that most syncs fill no new blocks
-  write_once,  // large syncs, or no append waits for them: hardly any zeros reach the disk
+  write_once,  // pages are prepared shortly before their records, so few zeros reach the disk
   stream,      // no sync is in sight: the background prepares large pages, and appends only copy
 };
 
@@ -28,7 +26,7 @@ struct WritePlan {
   WriteWay way = WriteWay::write_once;
   PageShape pages{};
   PageShape first_pages{};  // of the next segment
-  // A frame body of at least this size is written with write_at(), and needs no prepared pages.
+  // A frame body of at least this size is written with write_at(), which needs no prepared pages.
   std::uint64_t written_bytes_min = 0;
   // When fewer than `ahead_bytes_min` are ready after the end, the background prepares
   // `ahead_bytes`. Zero: each append prepares what it needs.
@@ -36,12 +34,13 @@ struct WritePlan {
   std::uint64_t ahead_bytes = 0;
   // The background writes complete pages to the disk before their sync. They are at most medium.
   bool writes_out = false;
+  bool prepares_written_bodies = false;  // a body for write_at() gets its step of pages too
 };
 
 // One thread at a time. Positions count through all segments.
 class WritePolicy {
  public:
-  // From this size on, writing a sync's bytes twice saves no more than it costs.
+  // Below this size, a sync takes little longer than the smallest one.
   static constexpr std::uint64_t small_sync_bytes = 32u << 10;
   // From this size on, a sync unmaps its pages first, and a journal leaves it to the log by default.
   static constexpr std::uint64_t large_sync_bytes = 128u << 10;
@@ -66,8 +65,8 @@ class WritePolicy {
   void move_end(std::uint64_t position) noexcept { synced_ = position; }
 
   // For an append that ends at `end`. `journaled`: its sync will go to a journal.
-  // `is_reused`: it overwrites an earlier segment, so its blocks need no zeros.
-  WritePlan plan(std::uint64_t end, bool journaled, bool is_reused = false) const noexcept {
+  // `is_written`: its blocks hold zeros or a dropped segment.
+  WritePlan plan(std::uint64_t end, bool journaled, bool is_written = false) const noexcept {
     const std::uint64_t overdue = overdue_bytes(end);
     const std::uint64_t expected = std::max(sync_bytes_, overdue);
     if (journaled || is_rarely_synced(end)) {
@@ -77,7 +76,8 @@ class WritePolicy {
     }
     if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
       return stream(std::max(4 * overdue, sync_bytes_ / 4));
-    if (expected < small_sync_bytes) return is_reused ? reuse(expected) : overwrite(expected);
+    if (expected < small_sync_bytes)
+      return is_written ? write_once(expected, 0) : in_steps(expected);
     // Appends go on during the syncs of a SyncPolicy, so their speed is worth some zeros.
     const std::uint64_t usual =
         has_sync_policy_ ? std::max(sync_bytes_ / 2, step_bytes) : sync_bytes_ / 16;
@@ -119,25 +119,12 @@ class WritePolicy {
     return std::min({bytes, segment_bytes_ / 4, std::uint64_t{16} << 20});
   }
 
-  // A sync that writes zeros is slow. More at once would make fewer syncs slow, but those much slower.
-  WritePlan overwrite(std::uint64_t sync_bytes) const noexcept {
-    const std::uint64_t page_bytes = page_bytes_for(sync_bytes);
-    const std::uint64_t usual = sync_bytes_ == 0 ? step_bytes : small_sync_bytes;
-    const std::uint64_t least = reserve_bytes_ != 0 ? std::min(usual, reserve_bytes_ / 2) : usual;
-    const std::uint64_t ahead = limit_ahead(std::max(4 * sync_bytes, least));
-    return {.way = WriteWay::overwrite,
-            .pages = {page_bytes, std::max(usual, std::bit_floor(ahead))},
-            .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
-            .written_bytes_min = written_bytes_min(page_bytes),
-            .ahead_bytes_min = ahead * 3 / 4,
-            .ahead_bytes = ahead};
-  }
-
-  // Zeros only stand in for the old pages. A few at once save system calls.
-  WritePlan reuse(std::uint64_t sync_bytes) const noexcept {
+  // For small syncs into new blocks, which also write the file's metadata. Only the first sync of
+  // each step does so then. A log with many of them goes to a spare with zeros: see ZeroPolicy.
+  WritePlan in_steps(std::uint64_t sync_bytes) const noexcept {
     WritePlan plan = write_once(sync_bytes, 0);
-    const std::uint64_t step = std::min(std::bit_floor(segment_bytes_ / 64), 4 * small_page_bytes);
-    plan.pages.step_bytes = std::max(plan.pages.page_bytes, step);
+    plan.pages.step_bytes = std::bit_ceil(std::max(4 * sync_bytes, small_sync_bytes));
+    plan.prepares_written_bodies = true;
     return plan;
   }
 

@@ -19,6 +19,9 @@ class VARVE_EXPORT DirectBuffer {
   DirectBuffer() = default;
   explicit DirectBuffer(std::size_t least_bytes);  // not 0
 
+  // Zeros that are only read, and then take no memory.
+  static DirectBuffer of_zeros(std::size_t least_bytes);
+
   std::byte* data() const noexcept { return data_.get(); }
   std::size_t size() const noexcept { return data_.get_deleter().size; }
 

@@ -33,10 +33,11 @@ struct PageShape {
   std::uint64_t step_bytes = 128u << 10;  // prepared at once; a multiple of `page_bytes`
 };
 
-// The start of a reused file, which holds the records of a dropped segment.
+// The start of a file whose blocks were written before: with the records of a dropped segment, with
+// zeros, or with first the one and then the other.
 struct OldBytes {
   std::uint64_t bytes = 0;
-  std::int64_t dropped_ms = 0;
+  std::int64_t dropped_ms = 0;   // without records: when the log last had a use for the zeros
   std::uint64_t end_offset = 0;  // of those records
 };
 
@@ -123,7 +124,28 @@ class SegmentSpace {
   }
 
   // What may be left of a dropped segment. The bytes are 0 once that was erased.
-  OldBytes old() const noexcept { return {old_end_.load(), dropped_ms_}; }
+  OldBytes old() const noexcept { return {old_end_.load(), dropped_ms_.load()}; }
+
+  // Up to where a file without frames has written blocks.
+  std::uint64_t written_end() const noexcept { return whole_pages(std::max(ready(), old().bytes)); }
+
+  // Writes `zeros` there, or as many as fit, through another object for the same file. They bypass the
+  // cache, and need no sync, because new blocks read as zeros too. Only for a file without frames.
+  Result<void> add_zeros(StorageFile& other, Bytes zeros) {
+    const std::lock_guard lock(mutex_);
+    const Position begin{written_end()};
+    const std::uint64_t end = std::min(capacity(), begin.value + zeros.size());
+    VARVE_TRY(reserve_to(end));
+    VARVE_TRY(
+        other.write_uncached(begin, zeros.first(static_cast<std::size_t>(end - begin.value))));
+    old_end_ = end;
+    return {};
+  }
+
+  // The log had a use for the zeros at that time. Deleted records keep their own.
+  void keep_zeros(std::int64_t used_ms) noexcept {
+    if (!file_.header.is_reused()) dropped_ms_ = used_ms;
+  }
 
   // Erases one step of the old bytes that are not ready for stores. Returns false if none is left.
   Result<bool> erase_step() {
@@ -152,7 +174,7 @@ class SegmentSpace {
     large_from_.store(other.large_from_.load());
     large_until_.store(other.large_until_.load());
     old_end_ = other.old_end_.exchange(0);
-    dropped_ms_ = other.dropped_ms_;
+    dropped_ms_ = other.dropped_ms_.load();
   }
 
  private:
@@ -263,7 +285,7 @@ class SegmentSpace {
   const SegmentFile& file_;
   const std::uint32_t reserve_bytes_;
   bool has_first_room_ = false;  // set before other threads know the segment
-  std::int64_t dropped_ms_ = 0;  // likewise
+  std::atomic<std::int64_t> dropped_ms_{0};
   std::mutex mutex_;
   std::atomic<std::uint64_t> old_end_{0};
   std::uint64_t reserved_ = 0;  // up to where there surely is room

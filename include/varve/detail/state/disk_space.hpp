@@ -74,6 +74,11 @@ class DiskSpace {
     return is_within(old.dropped_ms, reuse_time) &&
            (is_active ? has_disk_room(old.bytes) : has_room(old.bytes));
   }
+  // Whether the spare segment may get these zeros. They stay and go as the old bytes of a reused file.
+  bool may_add_zeros(const OldBytes& zeros) {
+    const std::lock_guard lock(mutex_);
+    return may_stay({total_bytes() + zeros.bytes, zeros.dropped_ms});
+  }
 
   // Frees one step of the renamed files, and lowers `next` to when to go on.
   void free_some(Deadline& next);
