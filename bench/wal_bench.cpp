@@ -11,6 +11,7 @@
 #include <varve/varve.hpp>
 
 #include "peers/rust_wal.hpp"
+#include "support/disk_limit.hpp"
 #include "support/machine.hpp"
 #include "support/payload.hpp"
 #include "support/steady.hpp"
@@ -169,34 +170,44 @@ void run_trimmed(Sample& sample, const std::string& name, const Cell& cell, doub
   measuring.get();
 }
 
+template <class Run>
+void add_beside_limit(const std::string& name, const Cell& cell, Run run) {
+  add(name, [=](Sample& sample) {
+    DiskLimit limit(cell.threads, cell.record_bytes);
+    run(sample);
+    limit.report(sample);
+  });
+}
+
 const Registration trimmed_samples([] {
   const double seconds = steady_seconds();
+  const Cell paced{1, 1, 16 << 10, 3 * seconds};
   for (const std::string name : {"varve", "raft_engine", "okaywal"}) {
-    add("wal/" + name + "/paced", [=](Sample& sample) {
-      run_trimmed(sample, name, {1, 1, 16 << 10, 3 * seconds}, 2000);
-    });
+    add_beside_limit("wal/" + name + "/paced", paced,
+                     [=](Sample& sample) { run_trimmed(sample, name, paced, 2000); });
   }
-  for (const Cell& cell : {Cell{1, 1, 4 << 10, seconds}, Cell{1, 1, 64 << 10, seconds},
-                           Cell{1, 1, 512 << 10, seconds}, Cell{16, 1, 16 << 10, seconds}}) {
+  for (const Cell& cell :
+       {Cell{1, 1, 4 << 10, seconds}, Cell{1, 1, 16 << 10, seconds}, Cell{1, 1, 64 << 10, seconds},
+        Cell{1, 1, 512 << 10, seconds}, Cell{16, 1, 16 << 10, seconds}}) {
     for (const std::string name : {"varve", "okaywal", "nodedb"}) {
       if (!takes(name, cell)) continue;
-      add("wal/" + name + "/trimmed/" + std::to_string(cell.threads) + "/" +
-              std::to_string(cell.record_bytes),
-          [=](Sample& sample) { run_trimmed(sample, name, cell, 0); });
+      add_beside_limit("wal/" + name + "/trimmed/" + std::to_string(cell.threads) + "/" +
+                           std::to_string(cell.record_bytes),
+                       cell, [=](Sample& sample) { run_trimmed(sample, name, cell, 0); });
     }
   }
 });
 
 const Registration samples([] {
   for (const Cell& cell :
-       {Cell{1, 1, 128, 1}, Cell{1, 1, 4 << 10, 1}, Cell{1, 1, 64 << 10, 1},
-        Cell{1, 1, 512 << 10, 1}, Cell{16, 1, 1 << 10, 1}, Cell{16, 1, 16 << 10, 2},
-        Cell{16, 1024, 1 << 10, 2}, Cell{16, 1024, 16 << 10, 3}}) {
+       {Cell{1, 1, 128, 1}, Cell{1, 1, 4 << 10, 1}, Cell{1, 1, 16 << 10, 1},
+        Cell{1, 1, 64 << 10, 1}, Cell{1, 1, 512 << 10, 1}, Cell{16, 1, 1 << 10, 1},
+        Cell{16, 1, 16 << 10, 2}, Cell{16, 1024, 1 << 10, 2}, Cell{16, 1024, 16 << 10, 3}}) {
     for (const std::string name : {"varve", "raft_engine", "okaywal", "nodedb"}) {
       if (!takes(name, cell)) continue;
-      add("wal/" + name + "/" + std::to_string(cell.threads) + "/" + std::to_string(cell.logs) +
-              "/" + std::to_string(cell.record_bytes),
-          [=](Sample& sample) { run(sample, name, cell); });
+      add_beside_limit("wal/" + name + "/" + std::to_string(cell.threads) + "/" +
+                           std::to_string(cell.logs) + "/" + std::to_string(cell.record_bytes),
+                       cell, [=](Sample& sample) { run(sample, name, cell); });
     }
   }
 });

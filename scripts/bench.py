@@ -26,6 +26,7 @@ MANUAL_PAGE = ROOT / "docs/reference/benchmarks.md"
 ROUNDS = 8
 ROUNDS_QUICK = 3
 DISK_BYTES_MIN = 25 << 30
+SUPPORTED_FILE_SYSTEMS = ("xfs", "ext4 with a journal")
 
 
 def arguments(works: list[str]) -> argparse.Namespace:
@@ -146,6 +147,18 @@ def command(options: argparse.Namespace) -> str:
     return " ".join(words)
 
 
+def check_durable(suite: targets.Suite, file_system: str, writes_docs: bool) -> None:
+    """Durable figures count only where the guarantees hold."""
+    names = [name for name, work in suite.works.items() if work.durable]
+    if not names or file_system in SUPPORTED_FILE_SYSTEMS:
+        return
+    problem = (f"the figures of {', '.join(names)} need XFS or ext4 with a journal, "
+               f"but VARVE_BENCH_DIR is on {file_system}")
+    if writes_docs:
+        raise manual.Incomplete(problem)
+    print(f"bench.py: warning: {problem}", file=sys.stderr)
+
+
 def main() -> int:
     everything = targets.load(TARGETS)
     options = arguments([*everything.works, *everything.sets])
@@ -158,6 +171,7 @@ def main() -> int:
     directory = Path(os.environ.get("VARVE_BENCH_DIR", ROOT / "build/bench/data"))
     directory.mkdir(parents=True, exist_ok=True)
     manual.check_file_system(named_blocks(options), report.file_system(directory))
+    check_durable(suite, report.file_system(directory), options.write_docs)
     if not options.quick and shutil.disk_usage(directory).free < DISK_BYTES_MIN:
         raise SystemExit(f"bench.py: {directory} needs {DISK_BYTES_MIN >> 30} GiB free")
 
@@ -181,11 +195,15 @@ def main() -> int:
         "seconds": round(time.monotonic() - begin),
         "discarded": sampler.discarded,
         "noisy": sampler.noisy,
+        "rests": sampler.rests,
+        "slowed": sampler.slowed,
         "skipped": sampler.skipped,
     }
     print(report.text_table(lines))
     print(f"\n{report.summary(lines)}, in {about['seconds']} s")
     print(f"samples under other load: {sampler.discarded} discarded, {sampler.noisy} kept")
+    if sampler.limits:
+        print(f"samples on a slowed disk: {sampler.rests} repeated, {sampler.slowed} kept")
     if options.json:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:

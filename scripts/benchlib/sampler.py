@@ -3,6 +3,9 @@
 A sample counts if other programs used at most 8% of the machine while it ran. That load is the
 busy and stolen time in /proc/stat, minus the time of the sample's processes and of kernel threads.
 A noisier sample is repeated at most twice, and the quietest attempt counts.
+
+A durable sample also measures the disk's limit, before and after its work. If either is below 70%
+of the usual limit in this run, the disk gets a rest, and the sample is repeated at most twice.
 """
 
 import itertools
@@ -10,6 +13,7 @@ import json
 import math
 import os
 import shutil
+import statistics
 import subprocess
 import sys
 import threading
@@ -34,6 +38,9 @@ WARM_UPS = {
     "retention": (180, ["load/16k/{}/100", "load/steady/{}/100"]),
 }
 WARM_UP_QUICK_S = 5
+SLOW_DISK = 0.7  # of its usual limit
+REST_S = 20
+REST_QUICK_S = 3
 LONG_S = 5  # a sample that took longer is not repeated
 
 Metrics = dict[str, float]
@@ -101,6 +108,10 @@ class Sampler:
         self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
         self.discarded = 0
         self.noisy = 0
+        self.limits: dict[float, list[float]] = {}  # of the samples that count, by write size
+        self.rest_s = REST_QUICK_S if quick else REST_S
+        self.rests = 0
+        self.slowed = 0
         self.varve = varve
         self.baseline = baseline
         self.warm_up_s = WARM_UP_QUICK_S if quick and warm_up_s is None else warm_up_s
@@ -141,6 +152,24 @@ class Sampler:
             self.brokers.pop(name).stop()
 
     def sample(self, contender: str, counted: bool) -> Metrics:
+        """Returns the first attempt on a disk that has not slowed down, or else the last one."""
+        for attempt in range(1 + REPEATS_MAX):
+            metrics = self.quietest(contender, counted)
+            if "limit_per_s" not in metrics:
+                return metrics
+            limits = self.limits.setdefault(metrics["limit_bytes"], [])
+            usual = max(statistics.median(limits or [0]), metrics["limit_per_s"])
+            if metrics["limit_low_per_s"] >= SLOW_DISK * usual:
+                break
+            if attempt == REPEATS_MAX:
+                self.slowed += 1
+                break
+            self.rests += 1
+            time.sleep(self.rest_s)
+        limits.append(metrics["limit_per_s"])
+        return metrics
+
+    def quietest(self, contender: str, counted: bool) -> Metrics:
         """Returns the quietest attempt. Other load does not affect a `counted` sample."""
         best: Metrics = {}
         least = math.inf

@@ -21,6 +21,7 @@ class Work:
     contenders: list[str]
     full_only: bool = False
     counted: bool = False
+    durable: bool = False
     seconds_max: float = math.inf
     rounds_min: int = 0
     needs: list[str] = field(default_factory=list)

@@ -71,6 +71,28 @@ class Targets(unittest.TestCase):
         self.assertLessEqual({name.split(":")[0] for name in manual.figure_names(blocks)}, measured)
 
 
+class DurableFigures(unittest.TestCase):
+    def test_a_sample_on_a_slowed_disk_is_repeated_after_a_rest(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        sampler = bench.Sampler(SUITE, folder, folder / "varve", folder, True, None, None, None)
+        limits = [(100, 100), (100, 30), (50, 50), (90, 95), *[(40, 40)] * 3]
+        attempts = [({"limit_per_s": sum(both) / 2, "limit_low_per_s": min(both),
+                      "limit_bytes": 4096}, 0, 1) for both in limits]
+        with mock.patch.object(sampler, "once", side_effect=attempts), mock.patch("time.sleep"):
+            taken = [sampler.sample("wal/varve/1/1/128", False)["limit_per_s"] for _ in range(3)]
+        self.assertEqual(taken, [100, 92.5, 40])
+        self.assertEqual((sampler.rests, sampler.slowed), (4, 1))
+
+    def test_the_manual_takes_them_only_from_a_supported_file_system(self):
+        bench.check_durable(select("--only", "wal"), "xfs", writes_docs=True)
+        bench.check_durable(select("--only", "scan"), "tmpfs", writes_docs=True)
+        with self.assertRaisesRegex(manual.Incomplete, "on ext4 without a journal"):
+            bench.check_durable(select("--only", "wal"), "ext4 without a journal", writes_docs=True)
+        with contextlib.redirect_stderr(io.StringIO()) as printed:
+            bench.check_durable(select("--only", "wal"), "tmpfs", writes_docs=False)
+        self.assertIn("warning", printed.getvalue())
+
+
 class OptionalPeers(unittest.TestCase):
     def test_they_are_installed_only_for_rows_that_show_them(self):
         self.assertEqual(needs("--only", "wal"), ["wal_bench", "wal_peers"])
