@@ -5,11 +5,14 @@
 
 #include "support/catch.hpp"
 #include "support/durable_service.hpp"
+#include "support/lone_replicator.hpp"
+#include "support/storage_files.hpp"
 #include "varve/detail/recovery/survey_result.hpp"
 #include "varve/detail/store/checked_write.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/forwarding_storage.hpp"
 #include "varve/memory_storage.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::test::failed_write {
 namespace {
@@ -122,6 +125,30 @@ TEST_CASE("failed write: without direct I/O, a write that the disk lacks is an e
   mapping.reset();
   detail::restore_range(wrapped, {4100}, bytes("more")).value();
   CHECK(detail::check_pages(wrapped, {4096}, bytes(std::string(4, '\0') + "more")));
+}
+
+TEST_CASE("failed write: a log that is salvaged after a failed truncation can be read", "[log]") {
+  const auto disk = new_disk();
+  const auto replicator = std::make_shared<LoneReplicator>();
+  replicator->agrees = false;
+  Options options = small_log();
+  options.replicator = replicator;
+  Log log = Log::open(disk, options).value();
+  const std::string value(800, 'x');
+  for (int i = 0; i < 6; ++i) log.append({.value = bytes(value)}, {Ack::disk}).value();
+  disk->inject({.ops = {StorageOp::sync}, .name = ".log"});
+  REQUIRE_FALSE(replicator->log().truncate(2));
+
+  const auto left = disk->copy_after_kill(make_memory_storage()).value();
+  for (const char* name : {"MANIFEST", "MANIFEST.2"}) write_file(*left, name, bytes("damaged"));
+  REQUIRE(salvage(*left));
+  const Log salvaged = Log::open(left, {.access = Access::read_only}).value();
+  Reader reader = salvaged.reader({0});
+  std::uint64_t records = 0;
+  while (reader.advance()) ++records;
+  CHECK(reader.status());
+  CHECK(records >= 2);
+  CHECK(records == salvaged.end_offset().value);
 }
 
 }  // namespace

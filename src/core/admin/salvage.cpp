@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "admin/salvage_facts.hpp"
 #include "admin/salvage_readers.hpp"
@@ -399,12 +402,33 @@ class Salvager {
     }
     if (segment.header && segment.damage.empty() && scan.broken.empty() &&
         scan.far_end.next_offset == end_offset) {
-      if (unaccounted) VARVE_TRY(copy(segment.name()));  // retention will delete the original
-      keep_whole(segment);
-      return {};
+      VARVE_TRY_ASSIGN(const bool is_hidden, is_hidden_by_cache(segment));
+      if (!is_hidden) {
+        if (unaccounted) VARVE_TRY(copy(segment.name()));  // retention will delete the original
+        keep_whole(segment);
+        return {};
+      }
     }
     if (segment.exists) VARVE_TRY(copy(segment.name()));
     return rewrite(segment, end_offset);
+  }
+
+  // The scan has read the disk. After a truncation whose sync failed, the cache shows zeros in place
+  // of its last frames, and only the lost manifest said so.
+  Result<bool> is_hidden_by_cache(const ExaminedSegment& segment) {
+    if (!found_.manifest_rebuilt) return false;
+    VARVE_TRY_ASSIGN(const auto file, storage_.open(segment.name(), OpenMode::read));
+    MediumSource medium(*file, segment.name(), segment.file_size);
+    std::vector<std::byte> buffer(256u << 10);
+    const Position end = segment.scan.far_end.position;
+    for (Position at{0}; at < end; at = at + buffer.size()) {
+      const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), end - at));
+      VARVE_TRY_ASSIGN(const std::size_t got, file->read_at(at, std::span(buffer).first(size)));
+      VARVE_TRY_ASSIGN(const Bytes stored, medium.at(at, got));
+      if (got == 0) break;
+      if (stored.size() < got || std::memcmp(stored.data(), buffer.data(), got) != 0) return true;
+    }
+    return false;
   }
 
   void keep_whole(const ExaminedSegment& segment) {
