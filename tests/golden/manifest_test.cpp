@@ -157,15 +157,15 @@ TEST_CASE("golden: a log of release 0.6 can be restored over its converted self"
 }
 
 TEST_CASE("golden: a segment with a hole is read from its start", "[golden]") {
-  const Files golden = copy_files(*folder("v7/hole"));
-  CHECK((make_log_with_hole() == golden));
-  const auto storage = memory_with(golden);
+  CHECK((make_log_with_hole() == copy_files(*folder("v7/hole-tail-free"))));
+  const auto storage = memory_with(copy_files(*folder(GENERATE("v7/hole", "v7/hole-tail-free"))));
   CHECK(verify(*storage).value().intact());
   CHECK(read_values(open_log(storage), {48}) == std::vector(2, std::string(1000, 'h')));
 }
 
 TEST_CASE("golden: a log of version 7 opens with either copy of its manifest", "[golden]") {
-  Files files = copy_files(*folder(GENERATE("v7/closed", "v7/killed")));
+  Files files = copy_files(
+      *folder(GENERATE("v7/closed", "v7/killed", "v7/closed-tail-free", "v7/killed-tail-free")));
   files.erase(GENERATE("", "MANIFEST", "MANIFEST.2"));
   const Log log = open_log(memory_with(files));
   CHECK(log.start_offset() == Offset{5});
@@ -174,8 +174,8 @@ TEST_CASE("golden: a log of version 7 opens with either copy of its manifest", "
 }
 
 TEST_CASE("golden: version 7 is written byte for byte", "[golden]") {
-  CHECK((make_log(/*closes=*/true) == copy_files(*folder("v7/closed"))));
-  CHECK((make_log(/*closes=*/false) == copy_files(*folder("v7/killed"))));
+  CHECK((make_log(/*closes=*/true) == copy_files(*folder("v7/closed-tail-free"))));
+  CHECK((make_log(/*closes=*/false) == copy_files(*folder("v7/killed-tail-free"))));
   CHECK((make_full() == copy_files(*folder("v7/full"))));
   CHECK(encode_manifest(detail::load_manifest(*folder("v7/full")).value().value()) ==
         encode_manifest(full_manifest()));
@@ -204,9 +204,9 @@ TEST_CASE("golden: settings of a later version, or invalid ones, are refused", "
 }
 
 TEST_CASE("golden: write version 7", "[.regenerate_v7]") {
-  write_files(*folder("v7/closed", true), make_log(/*closes=*/true));
-  write_files(*folder("v7/killed", true), make_log(/*closes=*/false));
-  write_files(*folder("v7/hole", true), make_log_with_hole());
+  write_files(*folder("v7/closed-tail-free", true), make_log(/*closes=*/true));
+  write_files(*folder("v7/killed-tail-free", true), make_log(/*closes=*/false));
+  write_files(*folder("v7/hole-tail-free", true), make_log_with_hole());
   write_files(*folder("v7/full", true), make_full());
   write_files(*folder("v7/clock", true), make_full(manifest_with_clock()));
   write_files(*folder("v7/settings", true), make_full(manifest_with_settings()));
