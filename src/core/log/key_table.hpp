@@ -72,8 +72,9 @@ class KeyTable {
     return (size_ + more) * 20 <= slots_.size() * 17;
   }
 
-  // The cache misses overlap if several keys are prefetched before the first is used.
-  void prefetch(const KeyHash& hash) const noexcept {
+  // The cache misses overlap if several keys are prefetched before the first is used. Always
+  // inline, because gcc drops calls of a function that only prefetches.
+  [[gnu::always_inline]] void prefetch(const KeyHash& hash) const noexcept {
     const std::size_t at = home_of(hash);
     __builtin_prefetch(&slots_[at]);
     __builtin_prefetch(&slots_[std::min(at + 3, slots_.size() - 1)]);
