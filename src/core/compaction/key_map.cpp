@@ -47,7 +47,10 @@ bool KeyMap::put(const Hash& key, std::uint64_t offset) noexcept {
   if (slot.next == 0) {
     if (size_ + 1 > slots_count_ * 3 / 4) return false;
     ++size_;
+  } else {
+    add_bits(slot.next - 1, superseded_bit);
   }
+  add_bits(offset, known_bit);
   slot = {key.low, key.high, offset + 1};
   return true;
 }
@@ -56,6 +59,17 @@ std::optional<std::uint64_t> KeyMap::find(const Hash& key) const noexcept {
   const Slot& slot = slot_of(key);
   if (slot.next == 0) return std::nullopt;
   return slot.next - 1;
+}
+
+void KeyMap::remember(std::uint64_t end, std::uint64_t bytes) {
+  bits_.assign(static_cast<std::size_t>(std::min(bytes, end / remembered_per_byte)), 0);
+  first_ = end - bits_.size() * remembered_per_byte;
+}
+
+bool KeyMap::find_out(const Hash& key, std::uint64_t offset) noexcept {
+  const bool has_later = slot_of(key).next > offset + 1;
+  add_bits(offset, known_bit | (has_later ? superseded_bit : 0));
+  return has_later;
 }
 
 }  // namespace varve::inline v0::detail

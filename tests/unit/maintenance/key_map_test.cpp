@@ -29,6 +29,35 @@ TEST_CASE("key map: the greatest offset of every key is found again", "[keymap]"
   CHECK(!map->find(bytes("longer than any")));
 }
 
+TEST_CASE("key map: what it remembers of an offset is what the key's slot says", "[keymap]") {
+  const std::uint64_t seed = test::fresh_seed();
+  CAPTURE(seed);
+  test::Random random(seed);
+  constexpr std::uint64_t first_new = 500;
+  const std::uint64_t end = 1000 + random.below(4);
+  const std::uint64_t more_bytes = GENERATE(0u, 1u, 50u, 200u, 10'000u);
+  KeyMap map = KeyMap::make(1u << 20, end, random.bits()).value();
+  const std::size_t slot_bytes = map.bytes();
+  map.remember(end, more_bytes);
+  CHECK(map.bytes() <= slot_bytes + more_bytes);
+
+  std::vector<std::string> keys;
+  for (std::uint64_t offset = 0; offset < end; ++offset) {
+    keys.push_back(std::to_string(random.below(400)));
+    if (offset >= first_new) REQUIRE(map.put(bytes(keys.back()), offset));
+  }
+  CHECK(map.knows(end - 1) == (more_bytes > 0));
+  CHECK(!map.knows(first_new - 1));
+  for (std::uint64_t i = 0; i < 2 * end; ++i) {
+    const std::uint64_t offset = i % end;
+    CAPTURE(i);
+    const Bytes key = bytes(keys[offset]);
+    REQUIRE(map.is_superseded(map.knows(offset) ? KeyMap::Hash() : map.hash(key), offset) ==
+            (map.find(key).value_or(0) > offset));
+  }
+  CHECK(map.knows(first_new - 1) == (more_bytes >= 200));
+}
+
 TEST_CASE("key map: a full one takes no new keys, but goes on with those it has", "[keymap]") {
   auto map = KeyMap::make(0, 1'000'000, 7);
   REQUIRE(map);

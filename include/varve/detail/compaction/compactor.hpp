@@ -294,6 +294,10 @@ inline std::uint64_t Compactor::new_records() const noexcept {
 inline Result<void> Compactor::fill_map() {
   VARVE_TRY_ASSIGN(map_, KeyMap::make(how_.key_map_bytes, new_records(),
                                       random_bits(core_.options.environment.get())));
+  // From the memory that the slots leave, and at most a sixteenth of what they take.
+  const std::uint64_t slots = map_->bytes();
+  const std::uint64_t spare = std::max(how_.key_map_bytes, slots) - slots;
+  map_->remember(end_offset(), std::min(spare, slots / 16));
   report_.key_map_bytes = map_->bytes();
   VARVE_TRY_ASSIGN(map_end_, note_keys_from(cleaned_));
   report_.keys = map_->size();

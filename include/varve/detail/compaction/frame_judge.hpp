@@ -39,7 +39,7 @@ class FrameJudge {
 
   // Sets what judge() decides by. `map` has the latest offset of each key below `map_end`, and
   // outlives the judge. `log_time_ms` is the append time of the pass's last segment.
-  void use_keys(const KeyMap& map, std::uint64_t map_end, std::int64_t log_time_ms) noexcept {
+  void use_keys(KeyMap& map, std::uint64_t map_end, std::int64_t log_time_ms) noexcept {
     map_ = &map;
     map_end_ = map_end;
     log_time_ms_ = log_time_ms;
@@ -92,7 +92,7 @@ class FrameJudge {
   std::optional<std::int64_t> next_expiry_ms_{};
   std::uint64_t held_from_ = offset_max.value;
   std::optional<std::uint64_t> first_held_{};
-  const KeyMap* map_ = nullptr;
+  KeyMap* map_ = nullptr;
   KeySpill* spill_ = nullptr;  // instead of the map
   std::uint64_t map_end_ = 0;
   std::int64_t log_time_ms_ = no_time;
@@ -146,7 +146,7 @@ inline Result<FrameJudge::Verdict> FrameJudge::verdict(const HashedRecord& hashe
   if (spill_ != nullptr) {
     VARVE_TRY_ASSIGN(const bool superseded, spill_->is_superseded(offset));
     if (superseded) return Verdict::superseded;
-  } else if (const auto latest = map_->find(hashed.key); latest && *latest > offset) {
+  } else if (map_->is_superseded(hashed.key, offset)) {
     return Verdict::superseded;
   }
   const bool over = !record.value && horizon_ms != no_time && expiry_ms_ >= horizon_ms;
@@ -158,6 +158,7 @@ inline Result<FrameJudge::Verdict> FrameJudge::verdict(const HashedRecord& hashe
 // would take for granted that this one had compared the keys.
 inline Result<std::optional<FrameRecords>> FrameJudge::records_of(const Frame& frame,
                                                                   const SegmentMeta& meta) {
+  if (!frame.header.is_compressed()) return FrameRecords::parse(frame);  // without making the name
   const auto native = native_body(frame, meta.name(), codecs_, unpacked_);
   if (native) return FrameRecords::parse(frame, *native);
   if (native.error() == Errc::corrupt) return std::optional<FrameRecords>();
@@ -181,7 +182,7 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
   if (!records) return false;
   judged.sequences = records->sequences();
   judged.base_time_ms = records->base_time_ms();
-  hashed_.start(*records, map_);
+  hashed_.start(*records, map_, /*only_unknown=*/true);
   bool all_seen = true;  // tombstones
   const bool needs_keys = how_.remove_keyless && !batches_.is_control(frame);
   for (std::uint32_t i = 0; i < frame.count; ++i) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "varve/export.hpp"
 #include "varve/result.hpp"
@@ -42,8 +43,20 @@ class VARVE_EXPORT KeyMap {
   std::optional<std::uint64_t> find(const Hash& key) const noexcept;
   std::optional<std::uint64_t> find(Bytes key) const noexcept { return find(hash(key)); }
 
+  // Takes up to `bytes` more, to remember which of the last records below `end` are superseded. A
+  // pass asks that twice, and a slot costs a cache miss. Call it before the first put().
+  void remember(std::uint64_t end, std::uint64_t bytes);
+
+  bool knows(std::uint64_t offset) const noexcept { return (bits_of(offset) & known_bit) != 0; }
+
+  // Whether the key of the record at `offset` has a later one. It ignores `key` if knows(offset).
+  // Call it after the last put().
+  bool is_superseded(const Hash& key, std::uint64_t offset) noexcept {
+    return knows(offset) ? (bits_of(offset) & superseded_bit) != 0 : find_out(key, offset);
+  }
+
   std::size_t size() const noexcept { return size_; }
-  std::size_t bytes() const noexcept { return slots_count_ * slot_bytes; }
+  std::size_t bytes() const noexcept { return slots_count_ * slot_bytes + bits_.size(); }
 
  private:
   struct Slot {
@@ -54,11 +67,32 @@ class VARVE_EXPORT KeyMap {
   static_assert(sizeof(Slot) == slot_bytes);
 
   Slot& slot_of(const Hash& key) const noexcept;
+  bool find_out(const Hash& key, std::uint64_t offset) noexcept;
+
+  static constexpr std::uint64_t remembered_per_byte = 4;
+  static constexpr unsigned known_bit = 1;
+  static constexpr unsigned superseded_bit = 2;
+
+  // In the lowest two bits.
+  unsigned bits_of(std::uint64_t offset) const noexcept {
+    const std::uint64_t at = (offset - first_) / remembered_per_byte;
+    return at < bits_.size() ? unsigned{bits_[at]} >> shift_of(offset) : 0;
+  }
+  void add_bits(std::uint64_t offset, unsigned bits) noexcept {
+    const std::uint64_t at = (offset - first_) / remembered_per_byte;
+    if (at < bits_.size()) bits_[at] |= static_cast<std::uint8_t>(bits << shift_of(offset));
+  }
+  static std::uint64_t shift_of(std::uint64_t offset) noexcept {
+    return offset % remembered_per_byte * 2;
+  }
 
   std::unique_ptr<Slot[]> slots_{};
   std::size_t slots_count_ = 0;
   std::size_t size_ = 0;
   std::uint64_t seed_ = 0;
+
+  std::uint64_t first_ = 0;  // the offset of the first bits
+  std::vector<std::uint8_t> bits_{};
 };
 
 }  // namespace varve::inline v0::detail

@@ -128,7 +128,7 @@ class SegmentWalk {
 
   // Compressed records are not looked into: the check of the body says that they are what was
   // written.
-  const char* check_records(const Frame& frame) noexcept {
+  [[gnu::flatten]] const char* check_records(const Frame& frame) noexcept {
     if (frame.header.is_compressed() && frame.state == FrameState::sealed) {
       const auto prefix = parse_compressed_prefix(frame.body, frame.count);
       if (!prefix) return "the frame's compressed body is malformed";
