@@ -70,7 +70,10 @@ Ref Cursor::take() {
       }))) {
     note_position(false);
     turn_bytes_.store(0, std::memory_order_relaxed);
-    reader.status().value();
+    // One that follows waits for a slow sync as for any new record.
+    if (const auto status = reader.status();
+        !status && (!kind_.follows || status.error() != Errc::timed_out))
+      status.value();
     return {};
   }
   try {

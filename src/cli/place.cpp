@@ -10,6 +10,7 @@
 #include "deletion.hpp"
 #include "json.hpp"
 #include "varve/detail/base/dry_run.hpp"
+#include "varve/detail/base/log_handle.hpp"
 
 namespace varve::cli {
 namespace {
@@ -26,7 +27,7 @@ Result<Offset> offset_of_last(const Log& log, std::uint64_t records, Counting co
   const Offset end = std::max(start, visible_end(log, visible));
   if (records == 0) return end;
   if (records >= end - start) return start;
-  Reader counter = log.reader(end, {.visible = visible, .newest_first = true});
+  Reader counter = reader_of_visible(log, end, {.visible = visible, .newest_first = true});
   Offset first = end;
   for (; records > 0 && counter.advance(); --records) first = counter.record().offset;
   const Result<void> counted = counter.status();
@@ -57,6 +58,10 @@ Reader backward_reader(const Log& log, OffsetRange offsets) {
 
 std::optional<Dated> newest_in(const Log& log, OffsetRange offsets, TimeKind kind) {
   return dated(backward_reader(log, offsets), kind);
+}
+
+Reader reader_of_visible(const Log& log, Offset from, const ReadOptions& options) {
+  return detail::reader_ignoring_close(log, from, options);
 }
 
 OffsetRange offsets_held(const Log& log) { return {log.start_offset(), log.end_offset()}; }

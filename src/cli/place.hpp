@@ -12,6 +12,9 @@ inline Timestamp time_of(const RecordView& record, TimeKind kind) {
   return kind == TimeKind::timestamp ? record.timestamp : record.append_time;
 }
 
+// Log::reader without the wait for the records that the command has counted: its user has not.
+Reader reader_of_visible(const Log& log, Offset from, const ReadOptions& options = {});
+
 // What happens if the last records cannot be counted because some are unreadable.
 enum class Counting {
   exact,     // the error is returned

@@ -118,7 +118,7 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
       from_(from),
       command_(command),
       until_offset_(until_offset(log, from, command)),
-      reader_(log.reader(from, {until_offset_, visible_to(command)})) {
+      reader_(reader_of_visible(log, from, {until_offset_, visible_to(command)})) {
   // An offset beyond the end is reported by the forward reader.
   if (command.newest_first && from <= first_end_) {
     top_ = std::min(*until_offset_,
@@ -126,7 +126,7 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
     const auto floor =
         std::holds_alternative<Start>(command.from) ? std::nullopt : std::optional(from);
     const Offset top = std::max(*std::exchange(until_offset_, std::nullopt), from);
-    reader_ = log.reader(top, {floor, visible_to(command), true});
+    reader_ = reader_of_visible(log, top, {floor, visible_to(command), true});
     return;
   }
   if (const auto* time = std::get_if<Timestamp>(&command.from)) from_time_ = *time;
@@ -206,7 +206,7 @@ Printer::Next Printer::wait_for_more() {
 
 // The first record of that time or a later one among those that can be read.
 Offset find_readable(const Log& log, Timestamp time, TimeKind by, Offset from) {
-  Reader reader = log.reader(from);
+  Reader reader = reader_of_visible(log, from);
   for (Offset before{};; before = reader.next_offset()) {
     for (const RecordView& record : reader)
       if (time_of(record, by) >= time) return record.offset;

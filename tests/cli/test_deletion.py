@@ -125,7 +125,10 @@ class SingleNode(DeletionTest):
     def test_retention(self):
         self.rehearse("topic create kept --retention 24mo", "720 days",
                       self.output_of("topic list kept"))
-        state = self.output_of("topic describe kept")
+
+        def state():
+            return self.column("topic describe kept", "configs")
+
         self.rehearse("topic alter kept --reset retention.ms", "360 days ago will be", state)
         for flags, value in [("--retention 6mo", 180 * DAY),
                              ("--config retention.ms=2mo", 60 * DAY),

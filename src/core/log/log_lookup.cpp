@@ -232,7 +232,7 @@ Result<Offset> Log::find_append_time(Timestamp time) const {
 Result<OwnedRecord> Log::read(Offset offset) const {
   VARVE_TRY(impl_->check_open());
   VARVE_TRY(impl_->await_queued(offset + 1, Visible::committed));
-  const OffsetRange held{start_offset(), high_watermark()};
+  const OffsetRange held{start_offset(), {impl_->core->visible_end(Visible::committed)}};
   const auto absent = [&](const std::string& why) {
     return detail::range_error("offset " + std::to_string(offset.value) + why, held);
   };
