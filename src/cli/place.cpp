@@ -10,7 +10,6 @@
 #include "deletion.hpp"
 #include "json.hpp"
 #include "varve/detail/base/dry_run.hpp"
-#include "varve/detail/base/log_handle.hpp"
 
 namespace varve::cli {
 namespace {
@@ -61,7 +60,9 @@ std::optional<Dated> newest_in(const Log& log, OffsetRange offsets, TimeKind kin
 }
 
 Reader reader_of_visible(const Log& log, Offset from, const ReadOptions& options) {
-  return detail::reader_ignoring_close(log, from, options);
+  Reader reader = log.reader(options.newest_first ? Offset{0} : offset_max, options);  // no records
+  reader.seek(from);
+  return reader;
 }
 
 OffsetRange offsets_held(const Log& log) { return {log.start_offset(), log.end_offset()}; }

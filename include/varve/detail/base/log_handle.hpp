@@ -21,7 +21,7 @@ VARVE_EXPORT Result<void> check_here(const Log& log);
 VARVE_EXPORT Result<void> check_open(const Log& log);
 
 // Like Log::reader, for a caller that learns by other means that the log was closed. The Reader
-// returns what the log had, and never Errc::closed for that reason. It waits for no sync.
+// returns what the log had, and never Errc::closed for that reason.
 VARVE_EXPORT Reader reader_ignoring_close(const Log& log, Offset from, const ReadOptions& options);
 
 // Log::end_offset for a caller that keeps it to itself, so that no new reader waits for it.
