@@ -283,10 +283,7 @@ class SegmentCursor {
       return;
     }
     // Frames are sealed just short of the default index interval, so there are usually two.
-    // Compaction's tables make a frame a little longer than that.
-    const std::uint64_t one_max =
-        small_frame + (segment_.meta().is_compacted() ? small_frame / 2 : 0);
-    const std::uint64_t frame = bytes > one_max ? bytes / 2 : bytes;
+    const std::uint64_t frame = bytes > small_frame ? bytes / 2 : bytes;
     const std::byte* const first = guess < frame ? begin : begin + frame;
     // Into the second-level cache, which keeps more loads in flight than the first.
     for (std::uint64_t at = 0; at < frame; at += line) __builtin_prefetch(first + at, 0, 2);
