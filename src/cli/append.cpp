@@ -42,6 +42,7 @@ class Appender {
   bool refuse(const Error& error, std::uint64_t first_line, std::uint64_t last_line);
   bool acknowledge();
   void print_offsets();
+  void end_turn();
 
   const AppendCommand& command_;
   Output output_;
@@ -61,6 +62,8 @@ class Appender {
 
 Exit Appender::run() {
   if (const Result<void> started = turns_.start(); !started) return fail(started.error());
+  // Only acknowledged offsets are printed, so other writers need not wait for their reader.
+  output_.on_stall([this] { end_turn(); });
   for (bool more = true; more;) {
     batch_bytes_ = turns_.batch_bytes();
     const Result<RecordInput::State> state = input_.fill(stop_, turns_.input_timeout_ms());
@@ -69,16 +72,19 @@ Exit Appender::run() {
     if (more && unacknowledged_bytes_ < unacknowledged_bytes_max && RecordInput::is_ready())
       continue;
     const bool has_appended = !unacknowledged_.empty();
-    if (!acknowledge() || !more) break;
+    if (!acknowledge() || !more || exit_ != Exit::ok) break;
     if (const Result<void> rested = turns_.rest(has_appended); !rested) {
       exit_ = fail(rested.error());
       break;
     }
   }
-  const Result<void> closed = turns_.end();
-  if (!closed) exit_ = worse(exit_, fail(closed.error()));
+  end_turn();
   if (stop_.requested() && exit_ == Exit::ok) stop_.die_of_it();
   return exit_;
+}
+
+void Appender::end_turn() {
+  if (const Result<void> closed = turns_.end(); !closed) exit_ = worse(exit_, fail(closed.error()));
 }
 
 // Appends the complete records of the input. False when one was refused: those before it stand.

@@ -56,11 +56,16 @@ void handle_unless_ignored(int signal, const struct sigaction& action) {
 
 // Waits until standard output takes more. Once a signal has come, whoever reads it must not take
 // too long: then this is false.
-bool wait_for_room() {
+bool wait_for_room(const std::function<void()>& on_stall) {
+  constexpr int stall_ms = 100;
   constexpr int patience_ms = 1000;
   std::array<pollfd, 2> ready{{{STDOUT_FILENO, POLLOUT, 0}, {signal_pipe[0], POLLIN, 0}}};
-  while (signal_received == 0) {
-    if (::poll(ready.data(), ready.size(), -1) > 0 && ready[0].revents != 0) return true;
+  for (int timeout_ms = on_stall ? stall_ms : -1; signal_received == 0;) {
+    const int count = ::poll(ready.data(), ready.size(), timeout_ms);
+    if (count > 0 && ready[0].revents != 0) return true;
+    if (count != 0) continue;
+    on_stall();
+    timeout_ms = -1;
   }
   return ::poll(ready.data(), 1, patience_ms) > 0;
 }
@@ -128,7 +133,7 @@ bool Output::flush() {
   bool may_block = signal_pipe[0] < 0;
   const std::size_t most = may_block ? rest.size() : PIPE_BUF;
   while (open_ && !rest.empty()) {
-    if (!may_block && !wait_for_room()) {
+    if (!may_block && !wait_for_room(on_stall_)) {
       open_ = false;
       break;
     }

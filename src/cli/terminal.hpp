@@ -3,9 +3,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "exit.hpp"
 #include "varve/error.hpp"
@@ -23,6 +25,9 @@ void append_visible(std::string& out, std::string_view text);
 class Output {
  public:
   Output();
+
+  // While there are StopSignals, a write that has found no room for 100 ms calls this and waits on.
+  void on_stall(std::function<void()> call) { on_stall_ = std::move(call); }
 
   // Adds a line, and writes everything out when there is much of it. False once output has ended.
   // A terminal gets the text through append_visible(); anything else gets the exact bytes.
@@ -51,6 +56,7 @@ class Output {
   bool terminal_;
   std::string buffer_{};
   bool open_ = true;
+  std::function<void()> on_stall_{};
   std::optional<Error> error_{};
 };
 

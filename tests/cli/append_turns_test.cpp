@@ -44,6 +44,21 @@ TEST_CASE("cli: append has the lock only while it has lines", "[cli][turns]") {
   }
 }
 
+TEST_CASE("cli: append does not keep the lock while nobody reads its offsets", "[cli][turns]") {
+  const LogDir dir;
+  RunningVarve append({"append", dir.path()});
+  constexpr int lines = 40'000;  // a pipe has room for them, but not for their offsets
+  append.write(std::string(lines, '\n'));
+  REQUIRE(append.read_line() == "0");
+  REQUIRE(run_varve({"trim", dir.path(), "--before", "1", "--open-timeout", "20s"}).exit == ok);
+  append.write("last\n");
+  append.end_input();
+  int offset = 1;
+  while (offset <= lines && append.read_line() == std::to_string(offset)) ++offset;
+  CHECK(offset == lines + 1);
+  CHECK(append.wait() == ok);
+}
+
 TEST_CASE("cli: append names the line that got no turn", "[cli][turns]") {
   const LogDir dir;
   RunningVarve append({"append", dir.path(), "--open-timeout", "20ms"});
