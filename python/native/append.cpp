@@ -6,8 +6,8 @@
 #include "batch.hpp"
 #include "binding.hpp"
 #include "completions.hpp"
-#include "deadline.hpp"
 #include "module.hpp"
+#include "room_wait.hpp"
 
 namespace varve::inline v0::python {
 namespace {
@@ -19,29 +19,20 @@ AppendOptions to_append_options(PyObject* ack, PyObject* end, PyObject* epoch) {
   return options;
 }
 
-// `records` is one Record or a span. Waits for up to `timeout` while the log or its disk is full.
-template <class Records>
-auto append_within(Log& log, const Records& records, AppendOptions options, PyObject* timeout) {
-  for (const Deadline deadline(timeout);; check_signals()) {
-    options.room_timeout = deadline.slice();
-    auto appended = without_gil([&] { return log.append(records, options); });
-    const bool lacks_room =
-        !appended && (appended.error() == Errc::full || appended.error() == Errc::no_space);
-    if (!lacks_room || options.room_timeout.count() == 0) return appended;
-  }
-}
-
 Result<Offset> append(const SharedLog& log, PyObject* value, PyObject* key, PyObject* headers,
                       PyObject* timestamp_ms, PyObject* ack, PyObject* end, PyObject* epoch,
                       PyObject* timeout) {
   RecordParts parts;
   const Record record = parts.convert(value, key, headers, timestamp_ms);
-  return append_within(*log, record, to_append_options(ack, end, epoch), timeout);
+  return append_within(timeout, to_append_options(ack, end, epoch),
+                       [&](const AppendOptions& options) { return log->append(record, options); });
 }
 
 Result<OffsetRange> append_batch(const SharedLog& log, const RecordBatch& batch, PyObject* ack,
                                  PyObject* end, PyObject* epoch, PyObject* timeout) {
-  return append_within(*log, batch.records(), to_append_options(ack, end, epoch), timeout);
+  return append_within(
+      timeout, to_append_options(ack, end, epoch),
+      [&](const AppendOptions& options) { return log->append(batch.records(), options); });
 }
 
 Result<void> start_append(const SharedLog& log, const RecordBatch& batch, PyObject* ack,

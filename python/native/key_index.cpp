@@ -9,6 +9,7 @@
 #include "batch.hpp"
 #include "binding.hpp"
 #include "module.hpp"
+#include "room_wait.hpp"
 #include "stored_record.hpp"
 
 namespace varve::inline v0::python {
@@ -50,15 +51,17 @@ Ref next_latest(OpenKeyIndex& open, const KeyListing& listing) {
 }
 
 Result<OffsetRange> append_if_latest(OpenKeyIndex& open, PyObject* key, PyObject* offset,
-                                     PyObject* epoch, const RecordBatch& batch, PyObject* ack) {
+                                     PyObject* epoch, const RecordBatch& batch, PyObject* ack,
+                                     PyObject* timeout) {
   const auto index = usable(open);
   Loans loans;
   const Bytes wanted = loans.bytes_of(key);
   std::optional<OwnedRecord> latest;
   if (offset != Py_None)
     latest = {.offset = to_offset(offset, "offset"), .epoch = {to_uint32(epoch, "epoch")}};
-  const AppendOptions options{.ack = to_ack(ack)};
-  return without_gil([&] { return index->append_if(wanted, latest, batch.records(), options); });
+  return append_within(timeout, {.ack = to_ack(ack)}, [&](const AppendOptions& options) {
+    return index->append_if(wanted, latest, batch.records(), options);
+  });
 }
 
 }  // namespace

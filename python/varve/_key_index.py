@@ -44,31 +44,35 @@ class KeyIndex:
             yield record
 
     def append_if(self, key: Data, latest: StoredRecord | None, records: Batch, *,
-                  ack: Ack = "disk") -> range:
+                  ack: Ack = "disk", timeout: float | None = 0) -> range:
         """Appends the batch if find(key) would still return `latest`, and returns its offsets.
 
-        The check is atomic with the append, and appends of other keys do not fail it.
+        The check is atomic with the append, and appends of other keys do not fail it. It waits for
+        up to `timeout` seconds while the log or its disk is full; None has no limit.
 
         Raises Code.CONFLICT (the key has changed), Code.TIMED_OUT (other appends have overtaken
         this one for 10 s), and the errors of find and Log.append_batch.
         """
         offset, epoch = (None, 0) if latest is None else (latest.offset, latest.epoch)
-        return _native.append_if_latest(self._index, key, offset, epoch, to_batch(records), ack)
+        return _native.append_if_latest(self._index, key, offset, epoch, to_batch(records), ack,
+                                        timeout)
 
     def update(self, key: Data, change: Callable[[bytes | None], Data | None], *,
-               ack: Ack = "disk") -> int:
+               ack: Ack = "disk", timeout: float | None = 0) -> int:
         """Replaces the key's value atomically with `change(value)`, and returns the new offset.
 
         None stands for an absent key, so returning it deletes the key. `change` is called again if
-        the key has changed meanwhile.
+        the key has changed meanwhile. `timeout` limits the wait for room of all attempts together.
 
         Raises the errors of `change`, and those of append_if but Code.CONFLICT.
         """
+        deadline = _native.deadline(timeout)
         while True:
             latest = self.find(key)
             record = Record(change(None if latest is None else latest.value), key=key)
             try:
-                return self.append_if(key, latest, [record], ack=ack).start
+                return self.append_if(key, latest, [record], ack=ack,
+                                      timeout=_native.seconds_left(deadline)).start
             except Error as error:
                 if error.code != Code.CONFLICT:
                     raise

@@ -46,6 +46,22 @@ class Keys(Case):
             index.append_if("n", latest, [Record("401", "n")])
         self.assertEqual(index.append_if("n", None, [Record("0", "n")]), range(401, 402))
 
+    def test_a_change_waits_for_room(self):
+        log = self.open(log_bytes_max=65536)
+        index = KeyIndex(log)
+        with self.fails(Code.FULL):
+            for _ in range(100):
+                index.update("n", lambda _: bytes(4000), timeout=0.01)
+        end = log.end_offset
+        with self.interrupted():
+            index.append_if("new", None, [Record(bytes(4000), "new")], timeout=None)
+        with self.interrupted():
+            index.update("new", lambda _: bytes(4000), timeout=None)
+        with ThreadPoolExecutor(1) as pool:
+            waiting = pool.submit(index.update, "n", lambda _: bytes(4000), timeout=120)
+            log.truncate_prefix(end)
+        self.assertEqual(waiting.result(), end)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -132,6 +132,15 @@ class Parity(unittest.TestCase):
         self.assertEqual([pattern for pattern in REASONS
                           if not any(re.fullmatch(pattern, name) for name in names)], [])
 
+    def test_every_call_that_appends_can_wait_for_room(self) -> None:
+        """C has one struct of options for all of them, so the tables have each field only once."""
+        calls = {f"{owner}.{name}" for owner in ("Log", "KeyIndex")
+                 for name in dir(getattr(varve, owner))
+                 if not name.startswith("_") and exists(f"{owner}.{name}(ack)")}
+        self.assertLessEqual({"Log.append", "KeyIndex.update"}, calls)
+        self.assertEqual({call for call in calls if not exists(f"{call}(timeout)")},
+                         {"Log.open_reader"})  # its `ack` is for commits
+
     def test_every_setting_is_a_typed_argument(self) -> None:
         calls = {"log": varve.Log, "journal": varve.Journal, "backup": varve.Log.backup,
                  "restore": varve.restore_backup}
