@@ -36,6 +36,7 @@ varve_doc_excerpt(varve_c_services log/c.md "Metrics" metrics.inc)
 varve_doc_excerpt(varve_c_services log/c.md "Errors in Go and Rust" sync.inc)
 varve_doc_excerpt(varve_c_stores log/c.md "A write-ahead log" write_ahead.inc)
 varve_doc_excerpt(varve_c_queue log/c.md "A pool of workers" pool.inc)
+varve_doc_excerpt(varve_c_key_index log/c.md "A durable map" count_up.inc)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()

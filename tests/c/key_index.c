@@ -70,7 +70,32 @@ static void an_index_lists_the_latest_records(void) {
   OK(varve_close(log));
 }
 
+#include "count_up.inc"
+
+static void* count_to_twenty(void* index) {
+  for (int i = 0; i < 20; ++i) OK(count_up(index, bytes("n")));
+  return NULL;
+}
+
+static void the_counter_of_the_guide_loses_no_update(void) {
+  varve_log* log = open_log("compaction=true");
+  varve_key_index* index;
+  OK(varve_key_index_open(log, &index));
+  pthread_t other;
+  CHECK(pthread_create(&other, NULL, count_to_twenty, index) == 0);
+  count_to_twenty(index);
+  CHECK(pthread_join(other, NULL) == 0);
+  const varve_record_view* latest;
+  const uint64_t expected = 40;
+  OK(varve_key_index_find(index, bytes("n"), &latest));
+  CHECK(memcmp(latest->value.data, &expected, sizeof expected) == 0);
+  varve_record_free(latest);
+  varve_key_index_close(index);
+  OK(varve_close(log));
+}
+
 static const struct test_case cases[] = {
+    CASE(the_counter_of_the_guide_loses_no_update),
     CASE(an_index_changes_only_a_key_that_is_as_it_was),
     CASE(an_index_lists_the_latest_records),
 };
