@@ -59,12 +59,6 @@ std::optional<Dated> newest_in(const Log& log, OffsetRange offsets, TimeKind kin
   return dated(backward_reader(log, offsets), kind);
 }
 
-Reader reader_of_visible(const Log& log, Offset from, const ReadOptions& options) {
-  Reader reader = log.reader(options.newest_first ? Offset{0} : offset_max, options);  // no records
-  reader.seek(from);
-  return reader;
-}
-
 OffsetRange offsets_held(const Log& log) { return {log.start_offset(), log.end_offset()}; }
 
 Error outside_data(const Log& log, const Place& place, TimeKind by, const std::string& advice) {
@@ -147,6 +141,12 @@ bool has_records(const Log& log, std::uint64_t count) {
 }
 
 }  // namespace
+
+Reader reader_of_visible(const Log& log, Offset from, const ReadOptions& options) {
+  Reader reader = log.reader(options.newest_first ? Offset{0} : offset_max, options);  // no records
+  reader.seek(from);
+  return reader;
+}
 
 Result<Offset> offset_of(const Log& log, const Place& place, Counting counting, Visible visible,
                          TimeKind by) {
