@@ -22,8 +22,8 @@ namespace varve::inline v0 {
 // process. On a replica it sees what is committed there. A key is absent if its last record is a tombstone, or was deleted by
 // retention or a trim. Records without a key are ignored.
 //
-// The index is only in memory: about 30 bytes for each key of the log, whatever its length, and more while it grows. It has no file or thread, and holds back no deletion, but like a
-// Reader it keeps the two segments open that it has used last. The first call reads the whole log.
+// The index is only in memory: about 30 bytes for each key of the log, whatever its length, and more while it grows. It has no file or thread, holds back no deletion, and
+// keeps no segment open between calls. The first call reads the whole log.
 // So does one after a suffix truncation, and one that misses a record which compaction has removed.
 //
 // Thread-safe, but lookups take turns; use one index for each thread to run them in parallel. The Log
@@ -74,7 +74,8 @@ class VARVE_EXPORT KeyIndex {
 
 // The keys that the log had when the listing began, the least recently written first. Each comes
 // once, with the record that is its latest at that moment, unless it was deleted meanwhile. It takes
-// 20 bytes for each key, and may outlive its KeyIndex. One thread at a time.
+// 20 bytes for each key, and may outlive its KeyIndex. Like a Reader, it keeps segments open until it
+// has ended or is destroyed. One thread at a time.
 class VARVE_EXPORT KeyIndex::Listing {
  public:
   Listing(Listing&&) noexcept;  // the source can only be assigned to or destroyed

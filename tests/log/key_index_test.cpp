@@ -3,6 +3,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <fstream>
 #include <future>
 #include <memory>
 #include <optional>
@@ -96,6 +97,37 @@ TEST_CASE("key index: finds keys in any form, with default options", "[log][key_
   log.reset();
   CHECK(fails_with(index.find("k"), Errc::closed));
   CHECK(fails_with(index.records(), Errc::closed));
+}
+
+TEST_CASE("key index: keeps no deleted segment while it is idle", "[log][key_index]") {
+  const TempDir dir;
+  Log log =
+      Log::open(dir.path(), {.background = Background::manual, .reuse_segments = false}).value();
+  Log other = Log::open(dir.path(), {.access = Access::read_only}).value();
+  KeyIndex index(GENERATE(false, true) ? other : log);
+  REQUIRE(log.append(varve::Batch().add("a", "1").add("b", "2")));
+  if (GENERATE(false, true)) REQUIRE(log.roll());
+  std::optional<KeyIndex::Listing> listing;
+  SECTION("after a lookup") { CHECK(value_of(index, "a") == "1"); }
+  SECTION("after a refused change") {
+    CHECK(!index.append_if("a", {}, varve::Batch().add("a", "3")));
+  }
+  SECTION("before a listing") { listing = index.records().value(); }
+  SECTION("after a listing") {
+    for (listing = index.records().value(); listing->next().value();) {
+    }
+  }
+  SECTION("after a part of a listing") { CHECK(index.records().value().next().value()); }
+  REQUIRE(log.roll());
+  REQUIRE(log.append("c", "3"));
+  REQUIRE(log.truncate_prefix({2}));
+  REQUIRE(log.tick());
+  CHECK(value_of(KeyIndex(other), "c") == "3");  // a read-only log learns of the trim as it is read
+  std::ifstream maps("/proc/self/maps");
+  for (std::string line; std::getline(maps, line);)
+    if (line.find(dir.path().string()) != line.npos && line.ends_with("(deleted)")) FAIL(line);
+  CHECK(value_of(index, "a") == "(absent)");
+  CHECK(value_of(index, "c") == "3");
 }
 
 TEST_CASE("key index: grows, and follows trims and restarts", "[log][key_index]") {

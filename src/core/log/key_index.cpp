@@ -28,8 +28,16 @@ struct KeyIndex::Impl {
     return {};
   }
 
+  struct EndUse {
+    void operator()(Impl* index) const noexcept {
+      index->scanner.release_files();
+      index->mutex.unlock();
+    }
+  };
+  using Use = std::unique_ptr<Impl, EndUse>;  // of the scanner, which holds no file afterwards
+
   // Makes the appends that have returned visible, and locks the scanner.
-  Result<std::unique_lock<std::mutex>> begin() {
+  Result<Use> begin() {
     VARVE_TRY(check_open());
     log.show_queued();
     // Only the manifest tells that the writer has truncated, recovered or replaced the log.
@@ -38,7 +46,8 @@ struct KeyIndex::Impl {
       return detail::in_log(*core->storage, looked.error());
     if (!core->replicated)
       VARVE_TRY(log.await_acknowledged(std::min(log.told_end.load(), core->marks.end.load())));
-    return std::unique_lock(mutex);
+    mutex.lock();
+    return Use(this);
   }
 
   // Returns up to where the log was read, if `expected` is the key's latest record there.
@@ -79,7 +88,18 @@ struct KeyIndex::Impl {
   detail::KeyScanner scanner;
 };
 
+// A listing mostly reads on where it was, so the scanner keeps its files until the listing ends.
 struct KeyIndex::Listing::State {
+  State() = default;
+  State(const State&) = delete;
+  State& operator=(const State&) = delete;
+  ~State() {
+    if (!index->core->here()) return;
+    // Whoever has the lock releases the files too.
+    if (const std::unique_lock lock(index->mutex, std::try_to_lock); lock)
+      index->scanner.release_files();
+  }
+
   std::shared_ptr<Impl> index{};
   std::vector<detail::KeyEntry> entries{};
   std::uint64_t truncations = 0;
@@ -171,6 +191,7 @@ Result<std::optional<OwnedRecord>> KeyIndex::Listing::next() {
       return Error(Errc::offset_out_of_range,
                    "the log was truncated while its keys were listed; list them again");
   }
+  if (!record) index.scanner.release_files();
   return record;
 }
 

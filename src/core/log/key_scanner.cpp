@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "read/reader_impl.hpp"
 #include "varve/detail/base/copied_record.hpp"
 #include "varve/detail/base/log_error.hpp"
 
@@ -55,6 +56,16 @@ Result<std::vector<KeyEntry>> KeyScanner::entries() {
   return table_.entries_if([&](const KeyEntry& entry) { return entry.offset() >= start_; });
 }
 
+void KeyScanner::release_files() noexcept {
+  if (scan_ && !scan_held_) scan_held_ = varve_release_files_of(*scan_);
+  if (lookup_ && !lookup_held_) lookup_held_ = varve_release_files_of(*lookup_);
+}
+
+void KeyScanner::resume(std::optional<Reader>& reader, Released& held) {
+  if (reader && held) varve_resume(*reader, *held);
+  held.reset();
+}
+
 Result<void> KeyScanner::catch_up() {
   if (!is_begun_) begin_again();
   do {
@@ -99,6 +110,7 @@ bool KeyScanner::follow_bounds() {
 // Adds the next few records to the table. Returns false at the log's end.
 Result<bool> KeyScanner::read_some() {
   constexpr std::size_t records_max = 32;
+  resume(scan_, scan_held_);
   if (!scan_ || scan_->next_offset().value != end_) scan_ = log_.reader({end_}, {});
   Reader& reader = *scan_;
   std::array<KeyEntry, records_max> entries;
@@ -175,6 +187,7 @@ bool KeyScanner::drop_tombstones() {
 // Moves lookup_ to the entry's record. Returns false if the log has none at that offset.
 Result<bool> KeyScanner::move_to(const KeyEntry& entry) {
   const Offset offset{entry.offset()};
+  resume(lookup_, lookup_held_);
   // A Reader stays in a segment that compaction has replaced, where deleted keys have their values.
   const std::uint64_t list = core_->current.list_number();
   if (!lookup_ || lookup_list_ != list) lookup_ = log_.reader(offset, {});

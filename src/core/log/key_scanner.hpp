@@ -28,13 +28,20 @@ class KeyScanner {
   // All entries, also those of tombstones, in no order.
   Result<std::vector<KeyEntry>> entries();
 
+  // For when no call may follow soon: a deleted segment takes disk space while it is mapped.
+  void release_files() noexcept;
+
   // What the last answer has taken into account: the records below end(), and so many truncations.
   Offset end() const noexcept { return {end_}; }
   std::uint64_t truncations() const noexcept { return truncations_; }
 
  private:
+  // Set from release_files() until that reader is needed again.
+  using Released = std::optional<std::weak_ptr<const SegmentList>>;
+
   template <class Answer>
   Result<void> answer_at_end(const Answer& answer);
+  static void resume(std::optional<Reader>& reader, Released& held);
   Result<void> catch_up();
   bool follow_bounds();
   Result<bool> read_some();
@@ -64,6 +71,8 @@ class KeyScanner {
   std::optional<Reader> scan_{};
   std::optional<Reader> lookup_{};
   std::uint64_t lookup_list_ = 0;  // it reads no list of segments that is older than this one
+  Released scan_held_{};
+  Released lookup_held_{};
 };
 
 }  // namespace varve::inline v0::detail

@@ -235,6 +235,7 @@ void Reader::Impl::leave_segment() {
 }
 
 Result<void> Reader::Impl::open_segment() {
+  if (!list_) update_list();  // after resume()
   // The list may now end below the limit, where a writer is at work. read() retries.
   if (truncated()) return Errc::offset_out_of_range;
   leave_segment();
@@ -367,6 +368,27 @@ Result<void> Reader::Impl::check_copy(Reader& reader) {
   if (disk) return {};
   self.set_error(disk.error());
   return *self.error_;
+}
+
+// A seek in the active segment reads its open frame again. So the reader keeps its place there, which
+// is valid for as long as somebody else has the list, and with it the mapping.
+detail::HeldList Reader::Impl::release_files(Reader& reader) noexcept {
+  Impl& self = *reader.impl_;
+  const auto list = std::move(self.list_);
+  const bool keeps_place = list && list->active && self.cursor_.can_seek(self.version_) &&
+                           self.cursor_.segment().file() == list->active->segment.file();
+  self.cursor_.suspend();
+  return keeps_place ? detail::HeldList(list) : detail::HeldList();
+}
+
+// Unlike release_segment() it keeps the limit, so that reading below it needs no look at the log's end.
+void Reader::Impl::resume(Reader& reader, const detail::HeldList& held) {
+  Impl& self = *reader.impl_;
+  self.list_ = held.lock();
+  if (self.list_) return self.cursor_.resume(detail::Segment(self.list_->active->segment));
+  self.cursor_.move_to(self.next());
+  self.cursor_.close();
+  self.version_ = no_version;
 }
 
 Result<void> detail::check_copied_record(Reader& reader) { return varve_check_copy_of(reader); }

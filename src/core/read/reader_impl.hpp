@@ -23,6 +23,8 @@ inline Error unsynced_error(Offset offset) {
                                " still waits for its sync; read again"};
 }
 
+using HeldList = std::weak_ptr<const SegmentList>;  // see Reader::Impl::release_files
+
 // What a Reader has only if it has a name.
 struct ReaderName {
   ReaderName() = default;
@@ -67,6 +69,8 @@ struct BackwardScan {
 // Friends of Reader::Impl cannot be in `detail`. The prefix keeps them from an application's names.
 inline bool varve_has_current_batches(const Reader& reader) noexcept;
 inline Result<void> varve_check_copy_of(Reader& reader);
+inline detail::HeldList varve_release_files_of(Reader& reader) noexcept;
+inline void varve_resume(Reader& reader, const detail::HeldList& held);
 
 struct Reader::Impl {
   Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options, bool ignores_close);
@@ -103,6 +107,13 @@ struct Reader::Impl {
     return are_kept_current(reader);
   }
   friend Result<void> varve_check_copy_of(Reader& reader) { return check_copy(reader); }
+  friend detail::HeldList varve_release_files_of(Reader& reader) noexcept {
+    return release_files(reader);
+  }
+  friend void varve_resume(Reader& reader, const detail::HeldList& held) { resume(reader, held); }
+  // After release_files(), the reader can only be destroyed or passed to resume() with the result.
+  static detail::HeldList release_files(Reader& reader) noexcept;
+  static void resume(Reader& reader, const detail::HeldList& held);
 
   // For a reader with a name.
   void note_caught_up() noexcept;

@@ -58,6 +58,11 @@ class SegmentCursor {
     segment_.reset();
   }
 
+  // Gives up the segment, but keeps the place in it. Only resume() with that same segment, or
+  // move_to() and close(), may follow.
+  void suspend() noexcept { segment_.reset(); }
+  void resume(Segment&& segment) noexcept { segment_ = std::move(segment); }
+
   // Whether the open segment is from that version, is readable, and holds the next offset.
   bool can_seek(std::uint64_t version) const noexcept {
     return version_ == version && frame_.next >= segment_.meta().base_offset &&
