@@ -67,10 +67,11 @@ bool is_vacant(const std::filesystem::path& directory) {
                  : storage.error().code() == std::errc::no_such_file_or_directory;
 }
 
-// Whether upkeep may seal the active segment for its age.
+// Whether upkeep may seal the active segment for its age or size.
 bool may_roll(const Log& log, const Options& options) {
   const auto segments = log.segments();
   if (segments.empty()) return false;
+  if (!segments.back().sealed && segments.back().bytes > options.segment_bytes) return true;
   const auto now = std::chrono::ceil<Timestamp::duration>(std::chrono::system_clock::now());
   const auto has_reached = [&](std::chrono::milliseconds age) {
     return age.count() > 0 &&

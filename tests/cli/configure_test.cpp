@@ -53,11 +53,13 @@ TEST_CASE("configure: a cron job alone keeps a log small", "[cli][settings]") {
                              Arguments{"--log-bytes-max", "128KiB", "--compaction", "on"},
                              Arguments{"--compaction", "on", "--segment-bytes", "16KiB"});
   CAPTURE(flags);
+  const bool has_large_segment = GENERATE(false, true);
+  if (has_large_segment) REQUIRE(append_keyed(dir, 10).exit == ok);
   flags.emplace_back("--create");
   must(dir, "configure", flags);
   const json settings = info(dir)["settings"];
   for (int run = 0; run < 5; ++run) REQUIRE(append_keyed(dir, 2000).exit == ok);
-  CHECK(info(dir)["end_offset"] == 10'000);
+  CHECK(info(dir)["end_offset"] == (has_large_segment ? 10'010 : 10'000));
   CHECK(info(dir)["bytes"] < 140'000);
   CHECK(info(dir)["settings"] == settings);
 }
@@ -96,6 +98,21 @@ TEST_CASE("configure: the plan of a change is what it deletes", "[cli][settings]
   CHECK(json_of(done)["offsets"]["end"] == start);
   CHECK(done.err.starts_with("varve: plan: delete the records of") == (start != 0));
   CHECK(planned.err.starts_with("varve: plan (dry run): delete the records of") == (start != 0));
+}
+
+TEST_CASE("configure: smaller segments delete with the plan, not at the next append",
+          "[cli][settings]") {
+  const LogDir dir;
+  must(dir, "configure", {"--create", "--segment-bytes", "256KiB"});
+  REQUIRE(append_keyed(dir, 4000).exit == ok);  // a sealed segment, and over half of the next
+  const Outcome done =
+      must(dir, "configure",
+           {"--segment-bytes", "16KiB", "--log-bytes-max", "64KiB", "--drop-oldest", "on"});
+  const json start = info(dir)["start_offset"];
+  CHECK(start > 0);
+  CHECK(done.err.find("before offset " + start.dump() + " at most") != std::string::npos);
+  for (int run = 0; run < 2; ++run) REQUIRE(append_keyed(dir, 1).exit == ok);
+  CHECK(info(dir)["start_offset"] == start);
 }
 
 TEST_CASE("configure: turning compaction on shows its plan, and compacts", "[cli][settings]") {

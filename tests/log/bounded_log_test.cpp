@@ -93,6 +93,26 @@ TEST_CASE("bounded log: is never full while retention can delete", "[log][bounde
   CHECK(log.start_offset() > Offset{0});
 }
 
+TEST_CASE("bounded log: a segment from larger settings ends at the new size", "[log][bounded]") {
+  const auto storage = make_memory_storage();
+  const bool replicated = GENERATE(false, true);
+  const std::size_t bytes = GENERATE(10U, 1000U, 12'000U);  // in the open frame, or in their own
+  CAPTURE(replicated, bytes);
+  const LoneReplica replica;
+  const LoneReplica restarted;
+  Options earlier = replicated ? replica.options() : small_log();
+  earlier.segment_bytes = 1u << 20;
+  Log log = open_log(storage, earlier);
+  REQUIRE(append_text(log, "first"));
+  REQUIRE(log.close());
+  log = open_log(storage, bounded(0, replicated ? restarted.options() : with_still_clock()));
+  Result<Offset> last = Offset{};
+  for (std::size_t sum = 0; last && sum < 2 * limit; sum += bytes)
+    last = append_text(log, std::string(bytes, 'x'));
+  CHECK(fails_with(last, Errc::full));
+  for (const SegmentInfo& segment : log.segments()) CHECK(segment.bytes <= small_segment);
+}
+
 TEST_CASE("bounded log: rejects settings that would stay full", "[log][bounded]") {
   CHECK(fails_with(
       Log::open(make_memory_storage(), {.segment_bytes = 4u << 20, .log_bytes_max = 4u << 20}),

@@ -208,6 +208,30 @@ TEST_CASE("logger: a level is the least that is heard, and the observer hears al
   CHECK(world.logger->names().empty());
 }
 
+TEST_CASE("logger: warns when an opening removes a stored setting", "[log][logger]") {
+  using Setting = std::pair<std::string, std::function<void(Options&)>>;
+  for (const auto& [name, set] :
+       {Setting{"log_bytes_max", [](Options& to) { to.log_bytes_max = 1u << 20; }},
+        Setting{"retention.bytes", [](Options& to) { to.retention.bytes = 1; }},
+        Setting{"retention.age", [](Options& to) { to.retention.age = 1h; }},
+        Setting{"delete_consumed", [](Options& to) { to.delete_consumed = true; }},
+        Setting{"compaction", [](Options& to) { to.compaction.emplace(); }}}) {
+    const Logged one;
+    Options storing = one.options;
+    set(storing);
+    Options visiting = one.options;
+    visiting.keep_settings = true;
+    Options reading = one.options;
+    reading.access = Access::read_only;
+    for (const Options& options : {storing, storing, visiting, reading})
+      REQUIRE(open_log(one.storage, options).close());
+    CHECK(std::ranges::count(one.logger->names(), "setting_removed") == 0);
+    for (int opens = 0; opens < 2; ++opens) REQUIRE(one.open().close());
+    CHECK(one.logger->only("setting_removed").texts.at("setting") == name);
+    CHECK(one.logger->all_in_table());
+  }
+}
+
 TEST_CASE("logger: hears what recovery found", "[log][logger]") {
   Logged world;
   {

@@ -1,9 +1,13 @@
 // Logs with default options on a real file system that is full, time after time.
+#include <chrono>
 #include <cstdint>
+#include <future>
 #include <optional>
 #include <string>
+#include <thread>
 
 #include "support/child.hpp"
+#include "support/paths.hpp"
 #include "varve/varve.hpp"
 #include "volumes/volume.hpp"
 
@@ -211,6 +215,41 @@ TEMPLATE_TEST_CASE("full volume: a log whose writer was killed opens and leaves 
     require_intact(log);
     log.truncate_prefix(log.end_offset()).value();
     REQUIRE(comes_true([&] { return append_next(log).has_value(); }));
+    volume.empty();
+  }
+}
+
+enum class Way : std::uint8_t { manual_append, append, append_async, command };
+
+bool appends_once(Way way, const std::filesystem::path& path, Options options) {
+  if (way == Way::command)
+    return run_shell("echo x | '" + varve_command.string() + "' append '" + path.string() + "'");
+  if (way != Way::manual_append) options.background = Background::thread;
+  std::promise<bool> done;
+  Log log = open_log(path, options);
+  const std::string value(100'000, 'x');
+  if (way != Way::append_async) return log.append(value).has_value();
+  const auto tell = [&](const Result<OffsetRange>& range) { done.set_value(range.has_value()); };
+  return log.append_async(value, {}, tell) && done.get_future().get();
+}
+
+TEMPLATE_TEST_CASE("full volume: the first append gets the space of expired records",
+                   "[no_space][linux]", OnExt4, OnXfs) {
+  const Volume volume(TestType{});
+  if (!volume.is_mounted()) return;
+  const Options options{.retention = {.age = std::chrono::milliseconds(1)},
+                        .background = Background::manual};
+  for (const Way way : {Way::manual_append, Way::append, Way::append_async, Way::command}) {
+    if (way == Way::command && varve_command.empty()) continue;
+    CAPTURE(way);
+    const auto path = volume.path("log" + std::to_string(static_cast<int>(way)));
+    {
+      Log log = open_log(path, options);
+      for (int i = 0; i < 3000; ++i) REQUIRE(append_next(log));  // more than root's reserve
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));  // the records get old
+    volume.fill();
+    CHECK(appends_once(way, path, options));
     volume.empty();
   }
 }

@@ -12,6 +12,10 @@ else()
   set_source_files_properties("${folder}/way_out_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 
+if(TARGET varve_cli)
+  add_dependencies(${target} varve_cli)
+endif()
+
 set(modules support kafka/clients cluster/clients)
 list(TRANSFORM modules PREPEND "${PROJECT_SOURCE_DIR}/tests/")
 list(JOIN modules ":" modules)

@@ -200,7 +200,13 @@ class Appender final : FlushSource {
   void publish_active(const std::optional<RolledSegment>& previous,
                       const std::shared_ptr<ActiveView>& view, CurrentVersion::Roll& roll) noexcept;
   std::optional<RolledSegment> install(std::shared_ptr<SegmentWriter> next) noexcept;
-  void open_frame() noexcept { active_->open_frame(fields(), sync_lag()); }  // the next one
+  void open_frame() noexcept {
+    active_->open_frame(fields(), sync_lag(), core_->options.segment_bytes);
+  }
+  // A segment from a larger Options::segment_bytes ends at today's. One without records cannot end.
+  std::uint64_t fill_limit() const noexcept {
+    return active_->has_records() ? core_->options.segment_bytes : SegmentWriter::no_limit;
+  }
   void seal_and_open_frame() noexcept;
   FrameFields fields() const noexcept;
   std::uint64_t next_offset() const noexcept {

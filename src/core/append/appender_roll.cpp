@@ -91,7 +91,8 @@ std::optional<RolledSegment> Appender::install(std::shared_ptr<SegmentWriter> ne
 }
 
 bool Appender::wants_spare() const noexcept {
-  return active_->end_if_sealed().value > active_->capacity() / 2 || must_leave_large_page();
+  const std::uint64_t full = std::min(active_->capacity(), fill_limit());
+  return active_->end_if_sealed().value > full / 2 || must_leave_large_page();
 }
 
 bool Appender::will_roll() const {

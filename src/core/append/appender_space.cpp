@@ -12,7 +12,7 @@ Result<void> Appender::prepare_records(std::uint64_t bytes, std::uint64_t count)
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
   if (active_ && (active_->starts_frame(bytes, count) || frame_is_old())) seal_and_open_frame();
-  if (!active_ || !active_->fits(bytes, count))
+  if (!active_ || !active_->fits(bytes, count, fill_limit()))
     VARVE_TRY(roll(body_size(bytes, count)));
   else if (wants_early_roll())
     VARVE_TRY(roll_early(body_size(bytes, count)));
@@ -27,7 +27,7 @@ Result<BodyPath> Appender::prepare_frame(std::uint64_t body_bytes, std::uint64_t
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
   if (active_) seal_and_open_frame();
-  if (!active_ || !active_->fits_frame(body_bytes))
+  if (!active_ || !active_->fits_frame(body_bytes, fill_limit()))
     VARVE_TRY(roll(body_bytes));
   else if (wants_early_roll())
     VARVE_TRY(roll_early(body_bytes));

@@ -28,8 +28,7 @@ Result<void> submit_frames(LogImpl& log, std::span<const FrameBody> frames, Offs
   Result<void> appended = Error(std::make_error_code(std::errc::not_enough_memory));
   (void)guarded([&] {
     auto first = log.appender->append_at(frames, offsets.end, ack != Ack::os);
-    const bool retries =
-        !first && first.error() == Errc::no_space && log.editor->reclaimer.free_now();
+    const bool retries = !first && first.error() == Errc::no_space && log.free_disk();
     appended =
         retries ? log.appender->append_at(frames, offsets.end, ack != Ack::os) : std::move(first);
   });

@@ -135,7 +135,7 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
       if (room) continue;
       failed = room.error();
     } else if (failed.error() == Errc::no_space) {
-      if (!std::exchange(made_room, true) && editor->reclaimer.free_now()) continue;
+      if (!std::exchange(made_room, true) && free_disk()) continue;
       if (pauses.pause([] { return true; })) {
         if (appender->check_open()) {
           maintenance->trim_now();

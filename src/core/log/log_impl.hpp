@@ -227,6 +227,9 @@ struct Log::Impl {
   bool refuses(std::span<const Record> records) const noexcept {
     return core->room.refuses(records, core->policies.compacts());
   }
+  bool free_disk() const {
+    return maintenance->free_disk(/*is_first=*/full_at.load() != core->marks.end.load());
+  }
   // Has maintenance look for space if the disk has refused the last append.
   void watch_disk() const {
     if (core->room.await_disk(core->marks.end.load())) core->tasks.wake(detail::Work::maintain);
@@ -248,6 +251,7 @@ struct Log::Impl {
                                             Options options, detail::OpenWait& wait,
                                             const detail::AdjustOptions& adjust);
   Result<void> store_own_settings(bool clean);
+  void warn_of_removed_settings() const;
   Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                            const std::shared_ptr<detail::OpenJournal>& journal);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,

@@ -262,6 +262,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.cipher) VARVE_TRY(detail::LogAccess{*this}.attach(*core->options.cipher));
 
   versions.emplace(*core, recovered.has_durable_names);
+  warn_of_removed_settings();
   VARVE_TRY(store_own_settings(recovered.manifest.clean));
   VARVE_TRY(detail::equalize_copies(*versions, found));
   const bool was_encrypted = recovered.manifest.encrypted;

@@ -36,7 +36,7 @@ Result<void> Maintenance::run(Deadline& next) {
     if (!step) done = std::move(step);
   };
   note(store_clock_step(next));
-  note(roll_when_old(next));
+  note(roll_when_due(next));
   note(log_.sealer.seal_rolled());
   note(log_.pins.rewrite_if_deleted(MutexLock(log_.versions.locks.change)));
   note(log_.trimmer.apply_retention(next));
@@ -82,6 +82,22 @@ Result<void> Maintenance::store_clock_step(Deadline& next) {
       std::max(clock.first_offset, records.begin.value) < records.end.value)
     be_called_in(next, std::chrono::minutes(1));
   return has_stepped ? log_.versions.commit(FactsEdit{}) : Result<void>();
+}
+
+// A replica's group has a say in what it deletes.
+bool Maintenance::deletes_unasked() const {
+  return !core_.replicated && (core_.options.drop_oldest || core_.options.delete_consumed ||
+                               forgets(core_.policies.retention()));
+}
+
+// The next append would end a segment that has outgrown a new Options::segment_bytes. But what
+// that makes due must not wait for an append.
+Result<void> Maintenance::roll_when_due(Deadline& next) {
+  if (deletes_unasked())
+    if (const Filling filling = appender_.filling();
+        filling.segment && filling.end.value > core_.options.segment_bytes)
+      return log_.sealer.roll(*filling.segment);
+  return roll_when_old(next);
 }
 
 // Retention can then remove the records of a log that gets few appends.
@@ -161,9 +177,20 @@ bool Maintenance::trim_now() {
   return has_dropped;
 }
 
+bool Maintenance::free_disk(bool is_first) {
+  if (!is_first || !deletes_unasked()) return log_.reclaimer.free_now();
+  Deadline ignored;
+  (void)roll_when_due(ignored);
+  (void)log_.sealer.seal_rolled();
+  (void)log_.trimmer.apply_retention(ignored);
+  (void)log_.trimmer.drop_oldest();
+  // The background may have done all of it since the append failed.
+  return log_.reclaimer.free_now() || core_.marks.start.load() != opened_start_;
+}
+
 void Maintenance::after_opening() {
   Deadline ignored;
-  if (covers_short_opens()) (void)roll_when_old(ignored);
+  if (covers_short_opens()) (void)roll_when_due(ignored);
 }
 
 void Maintenance::at_closing() {

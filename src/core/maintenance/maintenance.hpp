@@ -36,8 +36,12 @@ class Maintenance {
   // Options::drop_oldest has made room, which other threads may have used since.
   bool trim_now();
 
+  // For an append that found the disk full. Returns whether another attempt may succeed. Retention
+  // is applied only if `is_first`, so that a writer which is refused again and again stays fast.
+  bool free_disk(bool is_first);
+
   // A writer that closes soon must leave the log as one that stays open would, and the background
-  // may not get to run. So opening rolls a segment that is too old for the first append, and closing
+  // may not get to run. So opening rolls a segment that is too old or large for the first append, and closing
   // applies retention and compacts. Errors are left for the background, now or after the next opening.
   void after_opening();
   void at_closing();  // the appender is closed, and all rolled segments are sealed
@@ -58,6 +62,8 @@ class Maintenance {
 
   Result<void> prepare_files();
   Result<void> store_clock_step(Deadline& next);
+  bool deletes_unasked() const;
+  Result<void> roll_when_due(Deadline& next);
   Result<void> roll_when_old(Deadline& next);
   Result<void> sync_when_due(Deadline& next);
   void look_for_disk_space(Deadline& next);
@@ -67,6 +73,7 @@ class Maintenance {
   const Features& features_;
   LogCore& core_;
   Appender& appender_;
+  const std::uint64_t opened_start_ = core_.marks.start.load();
   std::mutex preparing_;
   // Each is set from the first report of a failure until the task succeeds again.
   std::atomic<bool> prepare_failed_{false};

@@ -21,6 +21,7 @@ constexpr EventInfo all_events[] = {
     info(all::records_lost),
     info(all::manifest_repaired),
     info(all::unknown_file),
+    info(all::setting_removed),
     info(all::synced),
     info(all::segment_rolled),
     info(all::segment_removed),

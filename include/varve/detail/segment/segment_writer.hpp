@@ -157,13 +157,17 @@ class SegmentWriter {
     is_ended_ = true;
   }
 
+  // With a `limit`, the segment counts as full at that size, even if its capacity is greater.
+  static constexpr std::uint64_t no_limit = ~std::uint64_t{0};
+
   // Opens the next frame, as every other member here wants it.
-  void open_frame(const FrameFields& fields, std::uint32_t sync_lag) noexcept {
+  void open_frame(const FrameFields& fields, std::uint32_t sync_lag,
+                  std::uint64_t limit = no_limit) noexcept {
     store_.open(fields, sync_lag);
     frames_end_.store(store_.position().value, std::memory_order_relaxed);
     // After this frame there must be room for the header of the next and for the segment's last.
     constexpr std::uint64_t after = 2 * frame_header_bytes + end_frame_bytes + frame_alignment;
-    const std::uint64_t room = std::min(space_.ready(), capacity());
+    const std::uint64_t room = std::min({space_.ready(), capacity(), limit});
     const std::uint64_t begin = store_.position().value + frame_header_bytes + after;
     takes_bytes_ = begin < room ? std::min<std::uint64_t>(room - begin, frame_body_target) : 0;
   }
@@ -176,12 +180,13 @@ class SegmentWriter {
   }
 
   // Whether `bytes` more of `count` records fit before the segment's last frame.
-  bool fits(std::uint64_t bytes, std::uint64_t count) const noexcept {
+  bool fits(std::uint64_t bytes, std::uint64_t count,
+            std::uint64_t limit = no_limit) const noexcept {
     const bool fresh = starts_frame(bytes, count);
     const Position end =
         fresh ? store_.end_if_sealed() + frame_header_bytes + align_frame(body_size(bytes, count))
               : store_.end_with(bytes, count);
-    return end.value + frame_header_bytes + end_frame_bytes <= capacity();
+    return end.value + frame_header_bytes + end_frame_bytes <= std::min(capacity(), limit);
   }
 
   // Up to where an append of that size may store.
@@ -198,8 +203,8 @@ class SegmentWriter {
   }
 
   // The same for a frame of its own with a body of `body_bytes`, while the open frame is empty.
-  bool fits_frame(std::uint64_t body_bytes) const noexcept {
-    return reach_frame(body_bytes) <= capacity();
+  bool fits_frame(std::uint64_t body_bytes, std::uint64_t limit = no_limit) const noexcept {
+    return reach_frame(body_bytes) <= std::min(capacity(), limit);
   }
   std::uint64_t reach_frame(std::uint64_t body_bytes) const noexcept {
     return store_.position().value + 2 * frame_header_bytes + align_frame(body_bytes) +

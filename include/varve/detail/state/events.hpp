@@ -43,6 +43,10 @@ inline constexpr auto manifest_repaired =
 inline constexpr auto unknown_file =
     event("unknown_file", LogLevel::warn,
           "a file that does not belong to varve was found and left in place", "file");
+inline constexpr auto setting_removed =
+    event("setting_removed", LogLevel::warn,
+          "the writer's options lack a stored bound, retention or compaction; see keep_settings",
+          "setting");
 inline constexpr auto synced =
     event("synced", LogLevel::debug, "a sync completed", "durable_offset", "took_seconds");
 inline constexpr auto segment_rolled =
