@@ -96,7 +96,7 @@ TEST_CASE("bounded log: is never full while retention can delete", "[log][bounde
 TEST_CASE("bounded log: a segment from larger settings ends at the new size", "[log][bounded]") {
   const auto storage = make_memory_storage();
   const bool replicated = GENERATE(false, true);
-  const std::size_t bytes = GENERATE(10U, 1000U, 12'000U);  // in the open frame, or in their own
+  const std::size_t bytes = GENERATE(10U, 1000U, 11'000U);  // in the open frame, or in their own
   CAPTURE(replicated, bytes);
   const LoneReplica replica;
   const LoneReplica restarted;

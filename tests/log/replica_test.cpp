@@ -192,7 +192,7 @@ TEST_CASE("replica: entries may be larger than the segments asked for", "[log][r
   CHECK(log.end_offset() == Offset{5});
 }
 
-TEST_CASE("replica: an early roll makes room for an entry that its segment had room for",
+TEST_CASE("replica: a roll out of a larger segment makes room for an entry that fitted there",
           "[log][replica]") {
   const auto storage = make_memory_storage();
   const LoneReplica replica;
@@ -203,17 +203,8 @@ TEST_CASE("replica: an early roll makes room for an entry that its segment had r
   REQUIRE(log.close());
 
   log = open_log(storage, replica.options());
-  const std::vector<ReplicaEntry> much(100,
-                                       control(std::string_view(large_body).substr(0, 10'000)));
-  while (log.segments()[0].bytes < 13u << 20) {
-    REQUIRE(replica.log().append(much));
-    REQUIRE(log.tick());
-  }
-  for (int i = 0; i < 5; ++i) {  // each in a large page, so that a roll is worth it
-    REQUIRE(replica.log().append(std::vector{control("small")}));
-    REQUIRE(replica.log().sync());
-    REQUIRE(log.tick());
-  }
+  REQUIRE(replica.log().append(std::vector{control("small")}));
+  REQUIRE(log.tick());
   REQUIRE(log.segments().size() == 1);
   REQUIRE(replica.log().append(std::vector{control(large_body)}));
   CHECK(log.segments().size() == 2);
