@@ -171,7 +171,7 @@ void run_trimmed(Sample& sample, const std::string& name, const Cell& cell, doub
 }
 
 template <class Run>
-void add_beside_limit(const std::string& name, const Cell& cell, Run run) {
+void add_beside_limit(const std::string& name, const Cell& cell, const Run& run) {
   add(name, [=](Sample& sample) {
     DiskLimit limit(cell.threads, cell.record_bytes);
     run(sample);

@@ -47,7 +47,7 @@ void save_checkpoint(const SharedLog& log, PyObject* offset, PyObject* save, PyO
   const Offset at = to_offset(offset, "offset");
   const CheckpointOptions options{.keep_from = to_optional_offset(keep_from, "keep_from")};
   const Ref boxed = box<StateWriter>();
-  StateWriter& state = unbox<StateWriter>(boxed.get());
+  auto& state = unbox<StateWriter>(boxed.get());
   bool has_raised = false;
   const ReleasedGil released;
   const auto write = [&](CheckpointWriter& writer) -> Result<void> {

@@ -18,7 +18,7 @@ Result<Offset> end_of_expired(const Log& log, const std::vector<SegmentInfo>& se
   const Timestamp young = std::chrono::ceil<Timestamp::duration>(std::chrono::system_clock::now()) -
                           retention.age + Timestamp::duration(1);
   const Result<Offset> first_young = has_age ? log.find_append_time(young) : Offset{};
-  if (!first_young) return first_young;
+  if (!first_young) return first_young.error();
   std::uint64_t kept = bytes_of(segments);
   // Retention also counts the header of the segment that follows a sealed one. This is an upper
   // bound with the frames of a roll.
@@ -61,7 +61,7 @@ Result<Offset> start_after_retention(const Log& log, const Options& options,
   if (!checkpoint.has_value()) return checkpoint.error();
   const std::vector<SegmentInfo> segments = log.segments();
   const Result<Offset> expired = end_of_expired(log, segments, options.retention, run.rolls);
-  if (!expired) return expired;
+  if (!expired) return expired.error();
 
   Offset pinned = offset_max;
   for (const NamedPin& pin : *pins)

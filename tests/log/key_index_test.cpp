@@ -202,9 +202,9 @@ TEST_CASE("key index: a listing has each key once while the log changes", "[log]
   CHECK(rest_of(std::move(listing)) == Texts{"new", "d"});
 
   map.put("f", "f");
-  listing = map.index.records().value();
+  KeyIndex::Listing later = map.index.records().value();
   REQUIRE(map.log.truncate_suffix(map.log.end_offset() - 1));
-  for (int i = 0; i < 2; ++i) CHECK(fails_with(listing.next(), Errc::offset_out_of_range));
+  for (int i = 0; i < 2; ++i) CHECK(fails_with(later.next(), Errc::offset_out_of_range));
 }
 
 TEST_CASE("key index: append_if fails only if its key has changed", "[log][key_index]") {
