@@ -199,7 +199,8 @@ TEST_CASE("key index: a listing has each key once while the log changes", "[log]
   for (const char* key : {"a", "b", "e"}) map.put(key, "new");
   map.erase("c");
   map.compact();
-  CHECK(rest_of(std::move(listing)) == Texts{"new", "d"});
+  const Texts rest = rest_of(std::move(listing));
+  CHECK(rest == Texts{"new", "d"});
 
   map.put("f", "f");
   KeyIndex::Listing later = map.index.records().value();
