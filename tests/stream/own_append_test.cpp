@@ -68,6 +68,33 @@ TEST_CASE("own appends: one to an idle partition needs no thread of the broker")
   CHECK(rig.read() == Strings{"first", "a", "b", "c"});
 }
 
+TEST_CASE("own appends: a batch reads the clock no more often than one record") {
+  struct CountingClock final : Environment {
+    Timestamp now() noexcept override {
+      if (std::this_thread::get_id() == caller) ++readings;
+      return Timestamp(1'000'000ms);
+    }
+    std::uint64_t random() noexcept override { return ++numbers; }
+
+    const std::thread::id caller = std::this_thread::get_id();
+    int readings = 0;
+    std::atomic<std::uint64_t> numbers{0};
+  };
+  const auto clock = std::make_shared<CountingClock>();
+  Rig rig([&](BrokerOptions& options) { options.environment = clock; });
+  Producer producer = opened_producer(rig, Ack::os);
+  const BusyWorkers workers(rig);
+  clock->readings = 0;
+  REQUIRE(append_text(producer, "a"));
+  const int for_one = std::exchange(clock->readings, 0);
+  const std::vector<Record> batch(20, {.value = bytes("b")});
+  CHECK(producer.append_batch("t", batch).value().back().offset == Offset{21});
+  CHECK(clock->readings <= for_one);
+
+  CHECK(producer.append_batch("other", {}).value().empty());
+  CHECK(rig.service().catalog().topic("other") == nullptr);
+}
+
 TEST_CASE("own appends: a thread that varve depends on leaves the append to a worker") {
   Rig rig;
   Producer producer = opened_producer(rig, Ack::os);

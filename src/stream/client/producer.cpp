@@ -100,8 +100,7 @@ Result<void> Producer::Impl::init() {
   return {};
 }
 
-Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
-    std::string_view name, const Record& record) {
+Result<Producer::Impl::Topic*> Producer::Impl::resolve(std::string_view name) {
   if (service_->is_closed()) return closed_status().error();
   if (!options_.transactional_id.empty() && !in_transaction_)
     return Error(Errc::invalid_txn_state, "call begin() first: the producer is transactional");
@@ -131,10 +130,13 @@ Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
     topic.needs_keys = settings.rules.needs_keys;
     topic.metadata = std::move(metadata);
   }
+  return &topic;
+}
+
+Result<std::int32_t> Producer::Impl::route(const Topic& topic, const Record& record) {
   if (topic.needs_keys && !record.key)
     return Error(Errc::invalid_record, "a record of a compacted topic needs a key");
-  VARVE_TRY_ASSIGN(const std::int32_t partition, partitioner_.choose(record, *topic.metadata));
-  return std::pair(&topic, partition);
+  return partitioner_.choose(record, *topic.metadata);
 }
 
 // Adds the partitions to the transaction, unless they are part of it.
@@ -266,13 +268,13 @@ void Producer::Impl::write_all() {
 
 Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
   VARVE_TRY_ASSIGN(const auto lock, enter());
-  VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  VARVE_TRY_ASSIGN(Topic* const topic, resolve(name));
+  VARVE_TRY_ASSIGN(const std::int32_t partition, route(*topic, record));
   if (!in_transaction_) senders_.insert(std::this_thread::get_id());
-  Topic& topic = *target.first;
   std::unique_lock batches(batches_mutex_);
-  BatchBuilder& builder = topic.batches[target.second];
-  if (builder.size_bytes() + BatchBuilder::bytes_max(record) > topic.batch_bytes)
-    write({topic.metadata->name, target.second}, builder);
+  BatchBuilder& builder = topic->batches[partition];
+  if (builder.size_bytes() + BatchBuilder::bytes_max(record) > topic->batch_bytes)
+    write({topic->metadata->name, partition}, builder);
   const std::size_t before = builder.size_bytes();
   builder.add(record, now());
   buffered_bytes_ += builder.size_bytes() - before;
@@ -286,17 +288,18 @@ Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
 Result<Location> Producer::Impl::append(std::string_view name, const Record& record) {
   VARVE_TRY(AsyncAppends::check_may_wait());
   VARVE_TRY_ASSIGN(auto lock, enter());
-  VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  VARVE_TRY_ASSIGN(const Topic* const topic, resolve(name));
+  VARVE_TRY_ASSIGN(const std::int32_t partition, route(*topic, record));
   BatchBuilder builder;
   builder.add(record, now());
   write_all();
-  auto stored = start_append({std::string(name), target.second}, builder, !in_transaction_);
+  auto stored = start_append({std::string(name), partition}, builder, !in_transaction_);
   lock.unlock();
 
   const ProduceResult& result = stored.wait();
   if (!result.status.ok()) return append_error(result.status);
   return Location{std::string(name),
-                  static_cast<std::uint32_t>(target.second),
+                  static_cast<std::uint32_t>(partition),
                   {static_cast<std::uint64_t>(result.base_offset)}};
 }
 
@@ -311,13 +314,17 @@ Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name
   std::map<std::uint32_t, Part> parts;
   std::vector<Location> locations;  // at first, with offsets within their parts
   VARVE_TRY_ASSIGN(auto lock, enter());
+  VARVE_TRY_ASSIGN(const Topic* const topic,
+                   records.empty() ? Result<Topic*>(nullptr) : resolve(name));
+  const Timestamp time = now();
+  locations.reserve(records.size());
   for (const Record& record : records) {
-    VARVE_TRY_ASSIGN(const auto target, route(name, record));
-    const auto partition = static_cast<std::uint32_t>(target.second);
+    VARVE_TRY_ASSIGN(const std::int32_t chosen, route(*topic, record));
+    const auto partition = static_cast<std::uint32_t>(chosen);
     BatchBuilder& builder = parts[partition].builder;
     locations.push_back(
         {std::string(name), partition, {static_cast<std::uint64_t>(builder.count())}});
-    builder.add(record, now());
+    builder.add(record, time);
   }
   write_all();
   // The workers write and sync several partitions in parallel.

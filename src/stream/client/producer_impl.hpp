@@ -80,7 +80,8 @@ struct Producer::Impl {
   void note_error(const Error& error);
 
   // The members below require the lock.
-  Result<std::pair<Topic*, std::int32_t>> route(std::string_view name, const Record& record);
+  Result<Topic*> resolve(std::string_view name);
+  Result<std::int32_t> route(const Topic& topic, const Record& record);
   Result<void> enlist(std::vector<TopicPartition> partitions);
   void await_room();
   Append start_append(TopicPartition to, BatchBuilder& builder, bool on_this_thread);
