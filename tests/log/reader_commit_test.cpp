@@ -182,26 +182,39 @@ TEST_CASE("reader commit: survives a move back, a pin and a damaged copy", "[log
   CHECK(rig.after_power_loss() == Offset{6});
 }
 
-TEST_CASE("reader commit: unsynced ones open the file once, and notice every change to it",
+TEST_CASE("reader commit: unsynced ones read the file once, and notice every change to it",
           "[log][named_reader]") {
   const TempDir directory;
   const std::filesystem::path path = directory.path() / pin_file;
+  struct CountingFile final : ForwardingFile {
+    CountingFile(std::unique_ptr<StorageFile> file, int& count)
+        : ForwardingFile(std::move(file)), reads(count) {}
+    Result<std::size_t> read_at(Position position, std::span<std::byte> out) const override {
+      ++reads;
+      return ForwardingFile::read_at(position, out);
+    }
+    int& reads;
+  };
   struct CountingStorage final : ForwardingStorage {
     using ForwardingStorage::ForwardingStorage;
     Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
       ++opens;
-      return ForwardingStorage::open(name, mode);
+      auto file = ForwardingStorage::open(name, mode);
+      if (file && name == pin_file) *file = std::make_unique<CountingFile>(std::move(*file), reads);
+      return file;
     }
     int opens = 0;
+    int reads = 0;
   };
   const auto storage =
       std::make_shared<CountingStorage>(open_file_storage(directory.path(), true).value());
   Log log = open_log(storage);
   for (int job = 0; job < 10; ++job) REQUIRE(append_text(log, "job"));
   Reader reader = log.open_reader("a/b", {.ack = Ack::os}).value();
-  storage->opens = 0;
+  storage->opens = storage->reads = 0;
   for (int job = 0; job < 5; ++job) REQUIRE(finish_job(reader));
   CHECK(storage->opens == 1);
+  CHECK(storage->reads == 1);
   SECTION("a pin") { REQUIRE(open_log(directory.path(), read_only()).pin("a/b", {9})); }
   SECTION("its deletion") { std::filesystem::remove(path); }
   SECTION("its replacement by a copy") {
@@ -209,7 +222,16 @@ TEST_CASE("reader commit: unsynced ones open the file once, and notice every cha
     std::filesystem::remove(path);
     write_file(path, content);
   }
+  SECTION("the loss of its second page") { std::filesystem::resize_file(path, 4096); }
+  SECTION("a change of one byte") {
+    const auto file = open_file_storage(directory.path(), false).value();
+    const std::uint64_t at = GENERATE(0U, 83U, 4096U, 4179U);  // the ends of both copies
+    std::string byte = read_file(path).substr(at, 1);
+    byte[0] ^= 1;
+    REQUIRE(file->open(pin_file, OpenMode::write).value()->write_at({at}, bytes(byte)));
+  }
   REQUIRE(finish_job(reader));
+  CHECK(storage->opens > 1);
   CHECK(Rig::position(open_log(directory.path(), read_only())) == Offset{6});
 }
 

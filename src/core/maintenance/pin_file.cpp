@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -32,6 +33,8 @@ constexpr std::size_t pin_fixed_bytes = 25;
 constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
 constexpr std::size_t reader_slot_bytes = 4096;
+constexpr std::size_t reader_copy_bytes_max =
+    pins_header_bytes + pin_fixed_bytes + UINT8_MAX + pins_checksum_bytes;
 constexpr std::uint32_t commit_revision = 1;
 // The positions in REPLICA are a copy of PINS of the same version.
 constexpr std::uint32_t positions_version = 1;
@@ -57,8 +60,8 @@ Error damaged_pins(const std::string& what, std::string_view file = pins_name) {
       what + "; after a salvage, or after deleting the file, create the pins again");
 }
 
-std::vector<std::byte> encode_pins(const PinList& pins, LogId log, std::uint64_t generation,
-                                   std::uint32_t revision = 0) {
+std::vector<std::byte> encode_pins(std::span<const NamedPin> pins, LogId log,
+                                   std::uint64_t generation, std::uint32_t revision = 0) {
   std::size_t size = pins_header_bytes + pins_checksum_bytes;
   for (const NamedPin& pin : pins) size += pin_fixed_bytes + pin.name.size();
   std::vector<std::byte> copy(size);
@@ -217,7 +220,7 @@ Result<void> create_reader_file(StorageBackend& storage, std::string_view pin_na
 }
 
 std::vector<std::byte> encode_reader_pin(const ReaderPin& stored, LogId log) {
-  return encode_pins({stored.pin}, log, stored.epoch, stored.is_commit ? commit_revision : 0);
+  return encode_pins({&stored.pin, 1}, log, stored.epoch, stored.is_commit ? commit_revision : 0);
 }
 
 Result<void> write_reader_slots(StorageFile& file, Bytes copy) {
@@ -406,10 +409,18 @@ Result<ReaderSlots> ReaderFile::read() {
   return damaged_pins("both copies of a reader's pin are damaged", name_);
 }
 
-bool ReaderFile::is_unchanged() const {
-  std::array<std::byte, 2 * reader_slot_bytes> content;
-  const auto size = file_->read_at({0}, content);
-  return size && !known_.empty() && text(Bytes(content).first(*size)) == text(known_);
+bool ReaderFile::is_unchanged() {
+  if (known_.size() != 2 * reader_slot_bytes) return false;
+  if (!mapping_) {
+    auto mapped = file_->map(known_.size(), MapMode::read);
+    if (!mapped) return false;
+    mapping_ = *std::move(mapped);
+  }
+  const auto is_known = [this](std::size_t at) {
+    return text(Bytes(mapping_->data() + at, reader_copy_bytes_max)) ==
+           text(Bytes(known_.data() + at, reader_copy_bytes_max));
+  };
+  return is_known(0) && is_known(reader_slot_bytes) && !mapping_->faulted();
 }
 
 Result<void> ReaderFile::overwrite(std::size_t slot, Bytes start) {

@@ -84,8 +84,9 @@ class ReaderFile {
   // is no other. Errors: as PinFile::recover().
   Result<ReaderSlots> read();
 
-  // Whether the file is as read() found it, apart from the writes through this object since then.
-  bool is_unchanged() const;
+  // Whether the copies are as read() found them, apart from the writes through this object since
+  // then. It maps the file, so that further calls need no system call.
+  bool is_unchanged();
 
   // False if the file was deleted or replaced since it was opened.
   bool is_named() const { return file_->is_named(name_); }
@@ -104,6 +105,7 @@ class ReaderFile {
   Result<void> overwrite(std::size_t slot, Bytes start);
 
   std::unique_ptr<StorageFile> file_;
+  std::unique_ptr<StorageMapping> mapping_{};
   std::string_view name_;
   LogId log_;
   std::vector<std::byte> known_{};  // the content for is_unchanged(); empty if it is unknown
