@@ -1,4 +1,4 @@
-"""An ext4 image on a loop device, whose power can be cut."""
+"""An ext4 or XFS image on a loop device, whose power can be cut."""
 
 import contextlib
 import fcntl
@@ -7,7 +7,7 @@ import struct
 import subprocess
 from pathlib import Path
 
-EXT4_IOC_SHUTDOWN = 0x8004587D
+IOC_SHUTDOWN = 0x8004587D  # of both file systems
 NO_LOG_FLUSH = 2
 REUSED_SALT = b"\x01RE"
 SYNCED, UNSYNCED = b"s" * 4096, b"u" * 4096
@@ -23,29 +23,36 @@ def opened(path, flags):
 
 
 class LoopDisk:
-    def __init__(self, directory, size="4G", fast_commit=False):
+    def __init__(self, directory, size="4G", fast_commit=False, xfs=False):
         self.image = directory / "image"
         self.path = directory / "mount"
         self.canary = self.path / "canary"
+        self.is_mounted = False  # after a cut, XFS refuses to tell
         self.path.mkdir()
         self.image.touch()
+        # With a long commit interval, names and sizes stay volatile until something syncs them.
+        self.options = "loop" if xfs else "loop,commit=300,noinit_itable"
+        if xfs:
+            subprocess.run(["/sbin/mkfs.xfs", "-q", "-d", f"file,name={self.image},size={size}"],
+                           check=True)
+            return
         features = "fast_commit" if fast_commit else "^fast_commit"
         subprocess.run(["/sbin/mkfs.ext4", "-q", "-b", "4096", "-J", "size=16", "-O", features,
                         self.image, size], check=True)
 
     def mount(self):
         """Returns whether the canary has lost the write of the last cut, as it should."""
-        # With a long commit interval, names and sizes stay volatile until something syncs them.
-        subprocess.run(["mount", "-o", "loop,commit=300,noinit_itable", self.image, self.path],
-                       check=True)
+        subprocess.run(["mount", "-o", self.options, self.image, self.path], check=True)
+        self.is_mounted = True
         dropped = self.canary.exists() and self.canary.read_bytes() == SYNCED
         with opened(self.canary, os.O_WRONLY | os.O_CREAT | os.O_SYNC) as canary:
             os.write(canary, SYNCED)
         return dropped
 
     def unmount(self):
-        if self.path.is_mount():
+        if self.is_mounted:
             subprocess.run(["umount", self.path], check=True)
+            self.is_mounted = False
 
     def write_back_some(self, chance):
         """Syncs random segments: the kernel may write any file early."""
@@ -74,4 +81,4 @@ class LoopDisk:
             if not backing.exists() or not self.image.samefile(backing.read_text().rstrip("\n")):
                 raise RuntimeError(f"{self.path} is not a mount of {self.image}")
             os.write(canary, UNSYNCED)
-            fcntl.ioctl(canary, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+            fcntl.ioctl(canary, IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))

@@ -1,16 +1,20 @@
-"""A broker and a cluster lose nothing that they have acknowledged when their power is cut.
+"""A log, a broker and a cluster lose nothing that they have acknowledged when their power is cut.
 
 $CUTS is the number of cuts of each. $SEED selects the records, the nodes and the delays.
 """
 
 import os
 import random
+import shutil
 import sys
+import tempfile
 import time
 import unittest
+from pathlib import Path
 
 import witnesses
 from loop_disk import LoopDisk
+from plain_log import SEGMENT_BYTES, PlainLog
 from varve_cluster import FAST_ELECTIONS, Cluster, Node
 from varve_server import TIMEOUT, wait_until
 
@@ -142,6 +146,71 @@ class PowerCuts(unittest.TestCase):
             client.check()
         for node in self.disks:
             self.check_log(node)
+
+
+class PlainLogCuts(unittest.TestCase):
+    """A broker's partitions get no zeros in their next segment, but a plain log does."""
+
+    CUTS_PER_LOG = 4
+
+    def setUp(self):
+        self.chance = random.Random(SEED)
+        self.with_zeros = self.in_zeros = 0
+
+    def test_zeros_on_ext4(self):
+        self.endure()
+
+    def test_zeros_with_fast_commit(self):
+        self.endure(fast_commit=True)
+
+    def test_zeros_on_xfs(self):
+        self.endure(xfs=True)
+
+    def endure(self, **file_system):
+        disk = LoopDisk(Path(self.enterContext(tempfile.TemporaryDirectory())), **file_system)
+        self.addCleanup(disk.unmount)
+        disk.mount()
+        proven = attempts = 0
+        while proven < CUTS:
+            if attempts % self.CUTS_PER_LOG == 0:
+                log = PlainLog(disk.path / f"log-{attempts}")
+                self.addCleanup(log.kill)
+            proven += self.write_and_cut(log, disk)
+            attempts += 1
+            self.assertLessEqual(attempts - proven, 2, "the cuts do not drop unsynced data")
+            log.check()
+            if attempts % self.CUTS_PER_LOG == 0:
+                shutil.rmtree(log.directory)
+        print(f"SEED={SEED}: of {attempts} cuts, {self.with_zeros} met zeros in the spare, "
+              f"and {self.in_zeros} a log that had rolled into zeros")
+        self.assertGreater(self.with_zeros, 0)
+        self.assertGreater(self.in_zeros, 0)
+
+    def write_and_cut(self, log, disk):
+        """Returns whether the disk has lost its canary."""
+        size = self.chance.choice([2000, 8000, 24_000])
+
+        def line():
+            return self.chance.randbytes(self.chance.randint(size // 4, size)).hex().encode()
+
+        log.start()
+        log.append(line())
+        segments = log.count_segments()
+        # Too little to fill a segment, so the log rolls only to reach its zeros.
+        left = self.chance.randint(1 << 20, SEGMENT_BYTES // 3)
+        ends_at_roll = self.chance.random() < 0.3  # its first sync must commit the zeros' blocks
+        while left > 0 and not (ends_at_roll and log.count_segments() > segments):
+            log.append(line())
+            left -= len(log.lines[-1])
+        self.with_zeros += log.has_zeros()
+        self.in_zeros += log.count_segments() > segments
+        if self.chance.random() < 0.5:
+            log.send(line())
+        # The writer still runs, so that the cut can interrupt its zeros. No later answer counts.
+        disk.cut()
+        log.kill()
+        disk.unmount()
+        return disk.mount()
 
 
 if __name__ == "__main__":
