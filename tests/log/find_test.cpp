@@ -281,38 +281,6 @@ TEST_CASE("find: agrees with a scan in large batches and many segments", "[log][
   }
 }
 
-TEST_CASE("find: agrees with a scan in large batches that are compressed or compacted",
-          "[log][find][compaction]") {
-  const std::uint64_t seed = fresh_seed();
-  CAPTURE(seed);
-  Random random(seed);
-  Options options = small_log();
-  options.segment_bytes = 1u << 20;
-  if (GENERATE(false, true)) options.compression = {run_codec()};
-  Log log = open_log(make_memory_storage(), options);
-  const std::string value(100, 'v');
-  std::vector<std::string> keys(1000);
-  std::vector<Record> batch(keys.size());
-  for (std::uint64_t first = 0; first < 3000; first += batch.size()) {
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-      keys[i] = std::to_string(random.below(4000));
-      const std::uint64_t time = first + i + random.below(random.one_in(300) ? 500 : 20);
-      batch[i] = {bytes(keys[i]), bytes(value), {}, at(static_cast<std::int64_t>(time))};
-    }
-    REQUIRE(log.append(batch, os_ack));
-  }
-  REQUIRE(log.roll());
-  if (GENERATE(false, true)) REQUIRE(log.compact().value().records_removed > 0);
-  std::vector<std::int64_t> times(3000, -1);
-  Reader reader = log.reader({0});
-  for (const RecordView& record : reader)
-    times.at(record.offset.value) = record.timestamp.time_since_epoch().count();
-  for (int search = 0; search < 200; ++search) {
-    const auto time = static_cast<std::int64_t>(random.below(3100));
-    REQUIRE(log.find(at(time)).value() == Offset{first_at_or_after(times, time)});
-  }
-}
-
 TEST_CASE("find: a large batch is walked only once", "[log][find]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Options options = small_log();
@@ -323,8 +291,7 @@ TEST_CASE("find: a large batch is walked only once", "[log][find]") {
   for (std::size_t i = 0; i < batch.size(); ++i)
     batch[i].timestamp = at(static_cast<std::int64_t>(i));
   REQUIRE(log.append(batch));
-  const std::uint32_t first = GENERATE(4999U, 10U);  // it also marks the records after it
-  REQUIRE(log.find(at(first)).value() == Offset{first});
+  REQUIRE(log.find(at(4999)).value() == Offset{4999});
   // A search that walked the batch again would notice this.
   REQUIRE(storage->flip_bit(log.segments().front().file, std::uint64_t{8} * 100'000));
   CHECK(log.find(at(4000)).value() == Offset{4000});

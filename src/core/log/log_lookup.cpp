@@ -27,40 +27,26 @@ class TimeMarker {
   TimeMarker(std::shared_ptr<const SegmentFile> file, const TimeMark& from, std::uint64_t end)
       : file_(std::move(file)), newest_ms_(from.newest_ms), end_(end) {}
 
-  // Ignores a record that it has seen.
-  void note(std::uint64_t offset, std::int64_t time_ms, std::size_t bytes) {
-    if (offset < next_ || offset >= end_) return;
+  void note(const RecordView& record) {
+    if (record.offset.value >= end_) return;
     if (bytes_ >= TimeMarks::interval_bytes) {
-      marks_.push_back({offset, newest_ms_});
+      marks_.push_back({record.offset.value, newest_ms_});
       bytes_ = 0;
     }
-    next_ = offset + 1;
-    newest_ms_ = std::max(newest_ms_, time_ms);
-    bytes_ += record_bytes + bytes;
-  }
-  void note(const RecordView& record) {
-    note(record.offset.value, record.timestamp.time_since_epoch().count(),
-         record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size());
-  }
-
-  // Whether marking `bytes` of records after those that a search needs would be of use.
-  bool wants(std::size_t bytes) const noexcept {
-    return file_ && marks_.size() + bytes / TimeMarks::interval_bytes >= marks_min;
+    newest_ms_ = std::max<std::int64_t>(newest_ms_, record.timestamp.time_since_epoch().count());
+    bytes_ +=
+        record_bytes + record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size();
   }
 
   // Between small frames the index is as good, and needs no memory.
-  bool is_useful() const noexcept { return marks_.size() >= marks_min; }
+  bool is_useful() const noexcept { return marks_.size() >= 3; }
   void store() const { file_->time_marks->add(marks_); }
 
-  static constexpr std::uint64_t record_bytes = 32;  // the work for an empty record
-  static constexpr std::uint64_t interval_records_max = TimeMarks::interval_bytes / record_bytes;
-
  private:
-  static constexpr std::size_t marks_min = 3;
+  static constexpr std::uint64_t record_bytes = 32;  // the work for an empty record
 
   std::shared_ptr<const SegmentFile> file_;
   std::int64_t newest_ms_ = no_time;
-  std::uint64_t next_ = 0;
   std::uint64_t end_ = 0;
   std::uint64_t bytes_ = 0;  // since the last mark
   std::vector<TimeMark> marks_;
@@ -68,12 +54,9 @@ class TimeMarker {
 
 class TimeSearch {
  public:
-  using CursorOf = SegmentCursor& (*)(Reader&);
-
-  TimeSearch(const Log& log, LogCore& core, CursorOf cursor_of, Timestamp time)
+  TimeSearch(const Log& log, LogCore& core, Timestamp time)
       : log_(log),
         core_(core),
-        cursor_of_(cursor_of),
         time_(time),
         clock_ms_(now_ms(core.options.environment.get(), Precision::exact)) {}
 
@@ -84,10 +67,9 @@ class TimeSearch {
     Offset suspect = offset_max;
     for (;;) {
       const auto list = core_.current.list();
-      VARVE_TRY_ASSIGN(Candidates range, candidates(*list, from));
-      TimeMarker& marker = range.marker;
+      TimeMarker marker;
+      VARVE_TRY_ASSIGN(const OffsetRange range, candidates(*list, from, marker));
       Reader reader = log_.reader(range.begin, {.visible = Visible::committed});
-      cursor_of_(reader).expect_records(range.likely_count);
       std::optional<Offset> found;
       bool skips = false;
       for (const RecordView& record : reader) {
@@ -97,7 +79,6 @@ class TimeSearch {
           from = record.offset.value;
           skips = record.offset >= range.end;
           if (skips) break;
-          pass_older(cursor_of_(reader), range);
         } else if (is_from_wrong_clock(record)) {
           suspect = std::min(suspect, record.offset);
         } else {
@@ -113,26 +94,10 @@ class TimeSearch {
   }
 
  private:
-  // From the first offset that the indexes do not rule out to the end of its segment.
-  struct Candidates {
-    Offset begin{};
-    Offset end = offset_max;
-    std::uint32_t likely_count = 1;  // of the records that the search will read
-    bool is_at_mark = false;         // of an earlier search
-    TimeMarker marker{};             // if the newest timestamp before `begin` is known
-  };
-
-  // Marking the rest of a verified frame costs less than verifying it again for a later search.
-  void pass_older(SegmentCursor& cursor, Candidates& range) const {
-    TimeMarker& marker = range.marker;
-    cursor.pass_older(time_.time_since_epoch().count(),
-                      !range.is_at_mark && marker.wants(cursor.frame().rest.size()),
-                      [&marker](std::uint64_t offset, std::int64_t time_ms, std::size_t bytes) {
-                        marker.note(offset, time_ms, bytes);
-                      });
-  }
-
-  Result<Candidates> candidates(const SegmentList& list, std::uint64_t from) const {
+  // From the first offset that the indexes do not rule out to the end of its segment. Sets `marker`
+  // if the newest timestamp before that offset is known.
+  Result<OffsetRange> candidates(const SegmentList& list, std::uint64_t from,
+                                 TimeMarker& marker) const {
     const std::int64_t wanted = time_.time_since_epoch().count();
     SegmentTable::Iterator sealed = list.sealed.skip_older(wanted);
     while (sealed != list.sealed.end() &&
@@ -148,7 +113,7 @@ class TimeSearch {
     }
     // Indexes include records that readers do not see yet.
     const std::uint64_t visible = core_.visible_end(Visible::committed);
-    if (!segment.file()) return Candidates{{std::min(from, visible)}};
+    if (!segment.file()) return OffsetRange{{std::min(from, visible)}, offset_max};
 
     const SegmentMeta& meta = segment.meta();
     const std::uint64_t indexed_end =
@@ -156,15 +121,10 @@ class TimeSearch {
     TimeMark mark{meta.base_offset};
     if (const auto entry = segment.find(time_); entry && entry->offset < indexed_end)
       mark = {std::max(entry->offset, mark.offset), entry->newest_ms};
-    const auto [before, after] = segment.file()->time_marks->around(wanted);
-    const bool is_at_mark = before && before->offset > mark.offset;
-    if (is_at_mark) mark = *before;
+    mark = segment.file()->time_marks->improve(mark, wanted);
     from = std::min(std::max(from, mark.offset), visible);
-    Candidates range{.begin = {from}, .end = {meta.end_offset}, .is_at_mark = is_at_mark};
-    if (after && after->offset > from && after->offset - from <= TimeMarker::interval_records_max)
-      range.likely_count = static_cast<std::uint32_t>(after->offset - from);
-    if (from == mark.offset) range.marker = {segment.file(), mark, meta.end_offset};
-    return range;
+    if (from == mark.offset) marker = {segment.file(), mark, meta.end_offset};
+    return OffsetRange{{from}, {meta.end_offset}};
   }
 
   // A future timestamp that the application set does not move the log's append time.
@@ -182,7 +142,6 @@ class TimeSearch {
 
   const Log& log_;
   LogCore& core_;
-  const CursorOf cursor_of_;
   const Timestamp time_;
   const std::int64_t clock_ms_;
   std::optional<Timestamp> last_append_{};
@@ -258,9 +217,8 @@ Result<Offset> Log::find(Timestamp time) const {
   VARVE_TRY(impl_->check_open());
   impl_->show_queued();
   detail::LogCore& core = *impl_->core;
-  const auto cursor_of = [](Reader& of) -> detail::SegmentCursor& { return of.impl_->cursor_; };
-  return detail::search_beside_writer(
-      core, [&] { return detail::TimeSearch(*this, core, cursor_of, time).run(); });
+  return detail::search_beside_writer(core,
+                                      [&] { return detail::TimeSearch(*this, core, time).run(); });
 }
 
 Result<Offset> Log::find_append_time(Timestamp time) const {

@@ -54,7 +54,7 @@ void BatchBuilder::add_at(std::int32_t offset_delta, const Record& record, Times
                                                     static_cast<std::uint64_t>(base_timestamp_));
   const std::size_t size =
       1 + signed_size(time_delta) + signed_size(offset_delta) + fields_size(record);
-  const std::size_t position = header_bytes + size_bytes();
+  const std::size_t position = bytes_.size();
   bytes_.resize(position + signed_size(static_cast<std::int64_t>(size)) + size);
 
   std::byte* out = put_signed(bytes_.data() + position, static_cast<std::int64_t>(size));
@@ -86,13 +86,7 @@ Result<Buffer> BatchBuilder::finish(const BatchOptions& options) {
   header.producer = options.producer;
   header.base_sequence = options.base_sequence;
   header.count = std::exchange(count_, 0);
-  Buffer batch = std::exchange(bytes_, {});
-  static_assert(header_bytes == BatchHeader::bytes);
-  const Bytes records = Bytes(batch).subspan(header_bytes);
-  if (options.compression.codec || records.size() > records_bytes_limit)
-    return assemble_batch(header, records, options.compression);
-  seal_batch(batch, header);
-  return batch;
+  return assemble_batch(header, std::exchange(bytes_, {}), options.compression);
 }
 
 Result<Buffer> encode_batch(std::span<const Record> records, Timestamp now,

@@ -34,10 +34,7 @@ class VARVE_EXPORT BatchBuilder {
   void add_at(std::int32_t offset_delta, const Record& record, Timestamp now);
 
   std::int32_t count() const noexcept { return count_; }
-  // Of the records, before compression.
-  std::size_t size_bytes() const noexcept {
-    return bytes_.empty() ? 0 : bytes_.size() - header_bytes;
-  }
+  std::size_t size_bytes() const noexcept { return bytes_.size(); }  // before compression
 
   // An upper bound of what add() adds to size_bytes(), not counting the batch's header.
   static std::size_t bytes_max(const Record& record) noexcept;
@@ -47,10 +44,8 @@ class VARVE_EXPORT BatchBuilder {
   Result<Buffer> finish(const BatchOptions& options = {});
 
  private:
-  static constexpr std::size_t header_bytes = 61;
-
   std::optional<Timestamp> delete_horizon_;
-  Buffer bytes_;  // the records follow room for the header, so that finish() need not copy them
+  Buffer bytes_;
   std::int32_t count_ = 0;
   std::int32_t last_offset_delta_ = -1;
   std::int64_t base_timestamp_ = 0;

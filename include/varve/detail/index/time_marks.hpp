@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <iterator>
 #include <mutex>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -26,19 +25,13 @@ class TimeMarks {
   static constexpr std::uint64_t interval_bytes = 4096;
   static constexpr std::size_t marks_max = segment_bytes_limit / interval_bytes;
 
-  struct Around {
-    std::optional<TimeMark> before{};  // the last mark before which no record is as young
-    std::optional<TimeMark> after{};   // the next one
-  };
-
-  Around around(std::int64_t time_ms) const {
+  // The last mark before which no record is as young as `time_ms`, unless `known` is later.
+  TimeMark improve(const TimeMark& known, std::int64_t time_ms) const {
     const std::lock_guard lock(mutex_);
     const auto after = std::ranges::lower_bound(marks_, time_ms, {}, &TimeMark::newest_ms);
-    Around found;
-    if (after != marks_.begin() && std::prev(after)->newest_ms < time_ms)
-      found.before = *std::prev(after);
-    if (after != marks_.end()) found.after = *after;
-    return found;
+    if (after == marks_.begin()) return known;
+    const TimeMark& last = *std::prev(after);
+    return last.offset > known.offset && last.newest_ms < time_ms ? last : known;
   }
 
   // Adds the ascending marks of one search in place of those among them.

@@ -94,9 +94,6 @@ class SegmentCursor {
       sought_ = {start.position, start.offset, offset + 1};
   }
 
-  // After move_to(): about so many records will be read, so a large frame verifies them in one step.
-  void expect_records(std::uint32_t count) noexcept { slice_records_ = count; }
-
   // Positions the cursor at a frame at or before the next offset.
   void seek() {
     if (frame_.next >= sought_.base_offset && frame_.next < sought_.end_offset) {
@@ -141,12 +138,6 @@ class SegmentCursor {
   // The same if the record is in the current frame. False: call advance().
   bool advance_in_frame() noexcept {
     return frame_.entered() && frame_.take_any(limit_, *segment_.file()->mapping);
-  }
-
-  // After advance() has returned true; see FrameCursor::pass_older().
-  template <class Note>
-  void pass_older(std::int64_t time_ms, bool notes_all, Note note) {
-    frame_.pass_older(time_ms, limit_, notes_all, note);
   }
 
   // Like advance(), for the remaining records of a frame; see Reader::next_batch().

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -152,30 +151,6 @@ class FrameCursor : public RecordCursor {
     if (!starts.empty()) next = offset_at(index - 1) + 1;
     index_ = index;
     rest = after;
-  }
-
-  // Moves past the verified records below `end` that are older than `time_ms`, and stops before one
-  // that is malformed. Calls `note(offset, time_ms, bytes)` for each, and with `notes_all` also for
-  // those after them. The next read finds out if the file has failed under it.
-  template <class Note>
-  [[gnu::flatten]] void pass_older(std::int64_t time_ms, std::uint64_t end, bool notes_all,
-                                   Note note) {
-    end_run();
-    const std::uint32_t last = index_from(end);
-    const auto look = [&](std::uint32_t& index, Bytes& from, std::int64_t until_ms) {
-      for (Bytes after = from; index < last; from = after, ++index) {
-        const auto time = skip_record(after, base_time_ms_);
-        if (!time || *time >= until_ms) break;
-        note(offset_at(index), *time, from.size() - after.size());
-      }
-    };
-    std::uint32_t index = index_;
-    Bytes from = rest;
-    look(index, from, time_ms);
-    if (index != index_) next = std::max(next, offset_at(index - 1) + 1);
-    index_ = index;
-    rest = from;
-    if (notes_all) look(index, from, std::numeric_limits<std::int64_t>::max());
   }
 
   // Reads the last record that was passed and is not yet read, which begins at `start`. Returns false
